@@ -40,6 +40,8 @@ export class Stats {
   refusedLimits = 0;
   /** Requests and calls of `node.publish` refused with `overloaded` before they reached the core. */
   refusedOverload = 0;
+  /** The time during which at least one publisher was waiting at the intake. */
+  backpressureSeconds = 0;
   /** Calls of `--auth-url`, `--publish-url` and `--events-url`, and reads of `--token-jwks`, that got no usable answer. */
   authFailures = 0;
   publishHookFailures = 0;

@@ -174,6 +174,16 @@ test('a certificate raises an alert in its last week, and another when it has ex
   t.deepEqual(await alertsWith(9, { tlsCa: authority.file }), ['CertificateExpiring']);
 });
 
+test('publishers that wait for most of the time raise an alert, although none is refused', async (t) => {
+  const node = await startNode(t, SINGLE);
+  const alertsAfter = async (secondsPerMinute: number): Promise<string[]> => {
+    const before = await scrape([node]);
+    node.stats.backpressureSeconds += secondsPerMinute;
+    return firing(t, before, await scrape([node]));
+  };
+  t.deepEqual([await alertsAfter(10), await alertsAfter(50)], [[], ['Overloaded']]);
+});
+
 test('a full node, a failing hook and overload raise alerts', async (t) => {
   const node = await startNode(t, SINGLE);
   const before = await scrape([node]);

@@ -64,11 +64,13 @@ groups:
             A full node refuses the clients that it cannot redirect. Add nodes, or raise ulimit -n and restart the node.
 
       - alert: HalodOverloaded
-        expr: increase(halod_refused_total{why="overload"}[3m]) > 0
+        expr: >-
+          sum without (why) (increase(halod_refused_total{why="overload"}[3m])) > 0
+          or rate(halod_backpressure_seconds_total[3m]) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps refusing requests because of overload"
+          summary: "{{ $labels.instance }} keeps refusing or delaying publishes because of overload"
           description: >-
             If its log names --auth-url or --publish-url, speed up that service. Otherwise look for a slow node with
             halod top, or add nodes.

@@ -39,6 +39,7 @@ const COUNTERS: readonly CounterRow[] = [
   ['halod_refused_total', 'Requests refused', 'refusedChannels', { why: 'channel' }],
   ['halod_refused_total', 'Requests refused', 'refusedLimits', { why: 'limit' }],
   ['halod_refused_total', 'Requests refused', 'refusedOverload', { why: 'overload' }],
+  ['halod_backpressure_seconds_total', 'Time during which this node made publishers wait', 'backpressureSeconds'],
   [...HOOK_FAILURES, 'authFailures', { hook: 'auth-url' }],
   [...HOOK_FAILURES, 'publishHookFailures', { hook: 'publish-url' }],
   [...HOOK_FAILURES, 'webhookFailures', { hook: 'events-url' }],

@@ -31,6 +31,9 @@ const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 /** While the cluster has no room, the intake looks again at this interval. */
 const RECHECK_MS = 1;
 const REFUSAL_DELAY_MS = 500;
+/** The node warns once publishers have been waiting for this long without a break. */
+const WARN_AFTER_MS = 5_000;
+const ADVICE = 'look for a slow node with halod top, or add nodes';
 
 /** Shared, so that a refusal does not pay for a stack trace. */
 const REFUSAL = new HalodError('overloaded', 'this node receives more than the cluster can store; try again later');
@@ -54,11 +57,11 @@ interface WaitingRequest extends IntakeWaiter {
 }
 
 export interface IntakePorts {
-  readonly stats: Pick<Stats, 'refusedOverload'>;
+  readonly stats: Pick<Stats, 'refusedOverload' | 'backpressureSeconds'>;
   /** Whether the owners and the links keep up with the publishes admitted so far. */
   hasRoom(): boolean;
   now(): number;
-  /** Called for each refusal, so it must suppress repetitions. */
+  /** Called for each refusal and in each turn of a long overload, so it must suppress repetitions. */
   warn?(text: string): void;
 }
 
@@ -68,6 +71,9 @@ export class Intake {
   /** The waiters in `#waiting` that can be refused. Invariant: `#requestBytes` is the sum of their bytes. */
   readonly #requests = new RequestQueue<WaitingRequest>();
   #requestBytes = 0;
+  /** Since when publishers have been waiting without a break, and up to when that time is in the stats. */
+  #waitingSince = 0;
+  #countedUpTo = 0;
   #bytesInTurn = 0;
   #turnEndsAt = 0;
   #bytesInSlices = 0;
@@ -122,6 +128,10 @@ export class Intake {
 
   /** Only a waiter that keeps its own messages in order may give `bytes`, with which it can overtake heavy publishers. */
   wait(waiter: IntakeWaiter, bytes = Number.POSITIVE_INFINITY): void {
+    if (this.#waiting.size === 0 && this.#resumed === null) {
+      this.#waitingSince = this.#ports.now();
+      this.#countedUpTo = this.#waitingSince;
+    }
     this.#waiting.add(waiter, bytes <= LIGHT_BYTES_MAX && waiter !== this.#resumed);
     this.#schedule();
   }
@@ -163,9 +173,7 @@ export class Intake {
   /** Counts a refusal, and returns its error. */
   refusal(): HalodError {
     this.#ports.stats.refusedOverload++;
-    this.#ports.warn?.(
-      'this node is overloaded and refuses requests; look for a slow node with halod top, or add nodes',
-    );
+    this.#ports.warn?.(`this node is overloaded and refuses requests; ${ADVICE}`);
     return REFUSAL;
   }
 
@@ -191,12 +199,23 @@ export class Intake {
     this.#turnsForAccepting = ACCEPTING.turns;
   }
 
+  /** Most publishers are never refused, so an overload may show only in the time for which they wait. */
+  #reportBackpressure(now: number): void {
+    const { stats, warn } = this.#ports;
+    stats.backpressureSeconds += (now - this.#countedUpTo) / 1_000;
+    this.#countedUpTo = now;
+    if (now - this.#waitingSince >= WARN_AFTER_MS)
+      warn?.(`this node is overloaded and slows publishers down; ${ADVICE}`);
+  }
+
   readonly #onNextTurn = (): void => {
     this.#isScheduled = false;
     this.#countAcceptingTurn();
     this.#bytesInTurn = 0;
     if (this.#waiting.size === 0) return;
-    for (const request of this.#requests.takeRefused(this.#ports.now())) {
+    const now = this.#ports.now();
+    this.#reportBackpressure(now);
+    for (const request of this.#requests.takeRefused(now)) {
       this.#waiting.delete(request);
       this.#requestBytes -= request.bytes;
       request.refuse(this.refusal());

@@ -75,6 +75,26 @@ test('many light publishers and a heavy one get half of the bytes each', async (
   t.is(whileBothWait.filter((name) => name === 'heavy').length, 10);
 });
 
+test('the time during which publishers wait is counted, and a long wait is logged', async (t) => {
+  const [stats, warnings] = [new Stats(), [] as string[]];
+  let [now, hasRoom] = [0, false];
+  const intake = new Intake({ stats, hasRoom: () => hasRoom, now: () => now, warn: (text) => warnings.push(text) });
+  const waitFor = async (ms: number): Promise<void> => {
+    hasRoom = false;
+    const passed = Promise.all([intake.pass(1), intake.pass(1)]);
+    now += ms;
+    hasRoom = true;
+    await passed;
+    await nextTurn();
+  };
+  await waitFor(4_000);
+  now += 60_000;
+  await waitFor(4_000);
+  t.deepEqual([stats.backpressureSeconds, warnings], [8, []]);
+  await waitFor(5_000);
+  t.regex(warnings.join(), /overloaded and slows publishers down/);
+});
+
 test('a refusal is logged', (t) => {
   const warn = (text: string): void => void t.regex(text, /overloaded/);
   new Intake({ stats: new Stats(), hasRoom: () => false, now: () => 0, warn }).refusal();
