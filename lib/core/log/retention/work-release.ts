@@ -83,8 +83,10 @@ export class WorkRelease {
     this.releaseAll();
   }
 
+  /** Cleared entries count as free memory, because a full node evicts them before any other history. */
   get #hasRoom(): boolean {
-    return this.#store.bytes <= this.#store.options.historyBytesPerNode * (1 - FAILURE.share);
+    const { bytes, deletions, options } = this.#store;
+    return bytes - deletions.clearedBytes <= options.historyBytesPerNode * (1 - FAILURE.share);
   }
 
   /** Does a whole pass at once, while the journal is restored. */

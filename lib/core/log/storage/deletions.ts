@@ -25,6 +25,10 @@ export class Deletions {
   #staleMarks = 0;
   /** Invariant: the sum of `deletedIds` over all channels. */
   #count = 0;
+  /** Invariant: for each channel that holds entries from before its `clearedStamp`, the sum of their lengths. */
+  readonly #clearedBytesOf = new Map<Channel, number>();
+  /** Invariant: the sum of `#clearedBytesOf`. */
+  #clearedBytes = 0;
 
   constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
     this.#keys = keys;
@@ -42,6 +46,29 @@ export class Deletions {
     return this.#count;
   }
 
+  /** The memory that a full node can free by evicting cleared entries, before it evicts any message. */
+  get clearedBytes(): number {
+    return this.#clearedBytes;
+  }
+
+  #addClearedBytes(channel: Channel, bytes: number): void {
+    this.#setClearedBytes(channel, (this.#clearedBytesOf.get(channel) ?? 0) + bytes);
+  }
+
+  #setClearedBytes(channel: Channel, bytes: number): void {
+    this.#clearedBytes += bytes - (this.#clearedBytesOf.get(channel) ?? 0);
+    if (bytes === 0) this.#clearedBytesOf.delete(channel);
+    else this.#clearedBytesOf.set(channel, bytes);
+  }
+
+  /** Visits only the entries from this stamp on, which are few unless the stamp is old. */
+  #bytesBefore(channel: Channel, stamp: number): number {
+    let { bytes } = channel;
+    for (let i = this.#entries.indexOfStamp(channel, stamp); i < channel.length; i++)
+      bytes -= this.#entries.at(channel.at(i)!).length;
+    return bytes;
+  }
+
   /** The journal may now hold the text of a deleted message, so compaction must rewrite its files. */
   markJournalStale(): void {
     this.#staleMarks++;
@@ -50,6 +77,10 @@ export class Deletions {
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
   onEntry(channel: Channel, address: number, askedAt: number, now: number): void {
     const entry = this.#entries.at(address);
+    if (entry.stamp < channel.clearedStamp) {
+      this.cleared.add(channel);
+      this.#addClearedBytes(channel, entry.length);
+    }
     if (!entry.isDeletion) {
       if (channel.hasDuplicates) this.#checkLater(channel, entry.deletedAs);
       return this.#eraseIfDeleted(channel, address);
@@ -140,6 +171,7 @@ export class Deletions {
     if (stamp <= before) return;
     this.markJournalStale();
     channel.onCleared(stamp);
+    this.#setClearedBytes(channel, this.#bytesBefore(channel, stamp));
     this.#keys.onClearing(channel.name, stamp, now);
     for (const address of this.#deduplicator.freeIds(channel, before, now)) {
       const entry = this.#entries.at(address);
@@ -190,6 +222,7 @@ export class Deletions {
     this.eraseIfCleared(channel, address);
     const entry = this.#entries.at(address);
     if (channel.length === 1 || entry.stamp >= channel.clearedStamp) this.cleared.delete(channel);
+    if (entry.stamp < channel.clearedStamp) this.#addClearedBytes(channel, -entry.length);
     const id = entry.isDeletion ? idToDelete(entry) : undefined;
     if (id === undefined) return;
     this.#count -= channel.deletedIds;

@@ -36,6 +36,15 @@ class WorkCluster extends PatternCluster {
     return results;
   }
 
+  /** Fills the memory with messages, and clears each channel right away. */
+  fillWithCleared(): void {
+    for (const channel of upTo(40).map((i) => `board:${i}`)) {
+      this.burst(channel, Array(3).fill(PADDING.repeat(10)));
+      this.send(null, { channel, kind: 'deletion' });
+    }
+    this.run(2_000);
+  }
+
   /** Cuts off an owner with the job `late`, and publishes 20 later jobs on the other nodes. Returns their channel. */
   strandJob(): string {
     const channel = upTo(20)
@@ -218,6 +227,17 @@ test('a late job reaches the worker after any amount of traffic that leaves memo
   t.deepEqual(cluster.workOff(), ['late']);
 });
 
+for (const restarts of [0, 2]) {
+  test(`a late job reaches the worker although cleared messages fill the memory (restarts: ${restarts})`, (t) => {
+    const { cluster } = withStrandedJob();
+    cluster.fillWithCleared();
+    t.true(cluster.live[0]!.core.channels.store.bytes > (MEMORY * 7) / 8);
+    if (restarts > 0) cluster.restartWithClock(0, cluster.live.slice(0, restarts));
+    cluster.rejoin();
+    t.deepEqual(cluster.workOff(), ['late']);
+  });
+}
+
 for (const skewMs of [-HOUR, HOUR]) {
   test(`a late job reaches the worker after the cluster's clock has moved by ${skewMs} ms`, (t) => {
     const { cluster, channel } = withStrandedJob((each) => each.restartWithClock(skewMs));
@@ -323,6 +343,19 @@ test('finished jobs that are kept for the sake of a late job push out no other h
     cluster.run(250);
   }
   t.deepEqual(cluster.lengths('chat').slice(0, 2), [10, 10]);
+});
+
+test('finished jobs that take the place of cleared messages push out no other history', (t) => {
+  const { cluster, channel } = withStrandedJob();
+  cluster.burst('chat', upTo(10));
+  cluster.fillWithCleared();
+  for (const _ of upTo(40)) {
+    cluster.burst(channel, Array(4).fill(PADDING.repeat(10)));
+    cluster.workOff();
+    cluster.run(250);
+  }
+  t.deepEqual(cluster.lengths('chat').slice(0, 2), [10, 10]);
+  t.deepEqual(cluster.lengths(channel).slice(0, 2), [10, 10]);
 });
 
 test('a message stays until the last group is done with it, or is deleted', (t) => {
