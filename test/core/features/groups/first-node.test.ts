@@ -113,7 +113,8 @@ test('a reader that has moved to the lone node gets what the cluster stored mean
   t.deepEqual(shown(cluster.readAll('order:*', position, lone).items).sort(), missed);
 });
 
-test('a group that was created again does not release the jobs that wait beyond retention', (t) => {
+/** Jobs wait beyond their retention, and the restarted first node has created their group again while it is alone. */
+function withGroupCreatedAgain() {
   const { cluster, other, send, work, restartFirst } = running(3, {
     history: { messages: 1, bytes: 1e6, ageMs: 5_000 },
   });
@@ -121,6 +122,11 @@ test('a group that was created again does not release the jobs that wait beyond 
   const waiting = [...send('1', other), ...send('2', other)];
   cluster.run(120_000);
   cluster.putGroup('order:*', 30_000, restartFirst());
+  return { cluster, other, work, waiting };
+}
+
+test('a group that was created again does not release the jobs that wait beyond retention', (t) => {
+  const { cluster, other, work, waiting } = withGroupCreatedAgain();
   cluster.rejoin();
   t.deepEqual(work(other), waiting);
 });
@@ -184,13 +190,7 @@ test("the cluster's hold does not release the lone node's jobs that wait beyond 
 });
 
 test("a group that was created again releases no waiting job if the cluster's hold arrives long before the merge", (t) => {
-  const { cluster, other, send, work, restartFirst } = running(3, {
-    history: { messages: 1, bytes: 1e6, ageMs: 5_000 },
-  });
-  cluster.putGroup('order:*');
-  const waiting = [...send('1', other), ...send('2', other)];
-  cluster.run(120_000);
-  cluster.putGroup('order:*', 30_000, restartFirst());
+  const { cluster, other, work, waiting } = withGroupCreatedAgain();
   cluster.delayMs = 300;
   cluster.heal();
   cluster.run(5_000);
