@@ -444,7 +444,7 @@ export class Channels {
     this.store.sweep(now);
     this.#keyUpkeep.sweep(now);
     this.#formerSlots.sweep(now);
-    this.#takeover.expireAwaited(now);
+    this.#takeover.sweep(now);
     forgetExpiredLoss(this.store, now);
     this.#journal?.compaction.check(now);
     const canBeReplaced = this.copies.livePeers().length >= this.copies.requiredHolders;

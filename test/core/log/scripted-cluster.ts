@@ -60,6 +60,7 @@ export class ScriptedCluster {
   readonly #uninformed = new Set<string>();
   readonly #slow = new Set<string>();
   readonly #stopped = new Set<string>();
+  readonly #deaf = new Set<string>();
   readonly #renewals = new Set<string>();
   readonly #logNames = new Map<string, string>();
   readonly #random = new SeededRandom(1);
@@ -119,9 +120,10 @@ export class ScriptedCluster {
     },
     /** slow NODE: what it sends arrives only after `wake NODE`, but the others consider it alive. */
     slow: (node) => void this.#slow.add(node!),
+    /** ignore NODE: it does not answer what it holds until `wake NODE`, as if it had forgotten the node that asks. */
+    ignore: (node) => void this.#deaf.add(node!),
     wake: (node) => {
-      this.#stopped.delete(node!);
-      this.#slow.delete(node!);
+      for (const nodes of [this.#stopped, this.#slow, this.#deaf]) nodes.delete(node!);
     },
     /** delay NODE: the node does not learn of changes in membership until `inform NODE`. */
     delay: (node) => void this.#uninformed.add(node!),
@@ -296,6 +298,7 @@ export class ScriptedCluster {
       if (!this.#isLinked(from, to)) continue;
       const text = this.#renewsLease(from, to, message) ? '' : this.#describe(message);
       if (text !== '') this.#say(`${from} → ${to}  ${text}`);
+      if (message.type === 'ask' && this.#deaf.has(to)) continue;
       const hasSameTable = !this.#uninformed.has(from) && !this.#uninformed.has(to);
       this.#nodes.get(to)!.channels.onMessage(from as NodeId, message, hasSameTable, this.#now);
     }

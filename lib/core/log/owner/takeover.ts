@@ -241,13 +241,16 @@ export class Takeover {
     return true;
   }
 
-  /** Stops waiting for entries that have arrived, or have taken too long. */
-  expireAwaited(now: number): void {
+  /** Stops waiting for entries that have arrived, or have taken too long, and asks silent peers again. */
+  sweep(now: number): void {
     assert(this.#unasked.size === 0 || this.#nextRound.isSet, 'a round is scheduled for every gained slot');
     assert(!this.#owner.isPaused || this.#rounds.size > 0, 'the owner is paused only during a round');
     for (const [request, round] of this.#timedOutRounds) {
-      if (now >= round.leasesEndAt) round.leasedSlots.clear();
-      if (now >= Math.max(round.giveUpAt, round.leasesEndAt)) this.#timedOutRounds.delete(request);
+      if (now < round.leasesEndAt) continue;
+      round.leasedSlots.clear();
+      if (now >= round.giveUpAt) this.#timedOutRounds.delete(request);
+      // a peer ignores the request of a node that it has forgotten, or has not met yet
+      else for (const peer of round.waitingFor) if (peer.isUp) this.#askAgain(request, round, peer);
     }
     for (const [slot, logs] of this.#awaitedLogs) {
       if (now >= logs.at(-1)!.giveUpAt || !this.awaitsEntries(slot)) this.#awaitedLogs.delete(slot);
@@ -257,11 +260,14 @@ export class Takeover {
   /** Asks the peer again, because its answer may have been lost with its old link. */
   onPeerUp(peer: Peer): void {
     for (const round of this.#rounds.values()) if (round.waitingFor.has(peer)) this.#askPeer(round, peer);
-    for (const [request, { leasedSlots, slotsWithoutLogs, waitingFor }] of this.#timedOutRounds) {
-      // until it is cleared, `leasedSlots` has all slots of the round
-      const awaited = leasedSlots.size > 0 ? leasedSlots : slotsWithoutLogs;
-      if (awaited.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...awaited] }, peer);
-    }
+    for (const [request, round] of this.#timedOutRounds)
+      if (round.waitingFor.has(peer)) this.#askAgain(request, round, peer);
+  }
+
+  #askAgain(request: number, { leasedSlots, slotsWithoutLogs }: TimedOutRound, peer: Peer): void {
+    // until it is cleared, `leasedSlots` has all slots of the round
+    const awaited = leasedSlots.size > 0 ? leasedSlots : slotsWithoutLogs;
+    if (awaited.size > 0) this.#askPeer({ request, slots: [...awaited] }, peer);
   }
 
   /** Stops waiting for peers that have failed. During the pause of `pauseAndAskAgain`, a new round also asks the peers that are back. */
