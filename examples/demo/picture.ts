@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { chromium } from 'playwright-core';
 
 const MAIN = fileURLToPath(new URL('main.js', import.meta.url));
-const PICTURE = 'examples/demo.png';
+const PICTURE = 'examples/demo.webp';
 
 const demo = spawn(process.execPath, [MAIN, '--port', '0', '--nodes', '3'], { stdio: ['ignore', 'pipe', 'inherit'] });
 const ended = once(demo, 'exit');
@@ -46,7 +46,7 @@ async function photograph(address: string): Promise<void> {
       document.body.style.setProperty('--shadow', 'none');
     });
     await page.mouse.move(0, 0);
-    await page.screenshot({ path: PICTURE });
+    await page.screenshot({ path: PICTURE, type: 'webp', quality: 90 });
   } finally {
     await browser.close();
   }

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 
-const PICTURE = /\.(?:png|svg|ico)$/;
+const PICTURE = /\.(?:png|webp|svg|ico)$/;
 const DOWNLOAD = 'docs/openapi.json';
 /** Code blocks are matched too, so that nothing inside them counts as a link. */
 const CODE_OR_LINK = /^ *(`{3,}).*?^ *\1|(?<=\]\()(?!https?:)([^)#\s]+)/gms;
