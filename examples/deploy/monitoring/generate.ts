@@ -91,6 +91,7 @@ function unitOf(name: string): string {
   if (/_bytes_(?:\w+_)?total$/.test(name)) return 'Bps';
   if (name.endsWith('_bytes')) return 'bytes';
   if (name.endsWith('_seconds')) return 's';
+  if (name.endsWith('_seconds_total')) return 'percentunit';
   return name.endsWith('_total') ? 'cps' : 'short';
 }
 
