@@ -21,6 +21,11 @@ import { firstIndex } from './sorted-list.js';
 
 /** An address is the segment's number times this, plus the offset. So this is also the maximum length of a segment. */
 const ADDRESSES_PER_SEGMENT = 2 ** 20;
+/**
+ * Addresses only rise, so they cannot stay within V8's small integers. They begin beyond them, because V8 would otherwise
+ * discard the optimised code of the whole store once 512 MiB have been written, which tends to happen under load.
+ */
+const FIRST_NUMBER = 2 ** 32 / ADDRESSES_PER_SEGMENT;
 /** The first segments are small, for a node that holds little. */
 const SEGMENT_BYTES_INITIAL = 16 * 1024;
 const SEGMENT_BYTES = 256 * 1024;
@@ -62,7 +67,7 @@ interface Cursor {
 export class Segments {
   /** By segment number minus `#firstNumber`; null if the segment was freed. */
   #segments: (Segment | null)[] = [];
-  #firstNumber = 0;
+  #firstNumber = FIRST_NUMBER;
   /** The segment for new entries. */
   #open: Segment;
   /** The segment for entries that `clean` moves. */
@@ -327,7 +332,7 @@ export class Segments {
 
   #addSegment(bytes: number): Segment {
     const number = this.#firstNumber + this.#segments.length;
-    const usual = Math.min(SEGMENT_BYTES, SEGMENT_BYTES_INITIAL * 2 ** number);
+    const usual = Math.min(SEGMENT_BYTES, SEGMENT_BYTES_INITIAL * 2 ** (number - FIRST_NUMBER));
     const size = Math.max(usual, bytes);
     const isOrdinary = number % SEGMENTS_PER_ORDINARY_BUFFER === 0;
     const buffer = isOrdinary ? Buffer.allocUnsafeSlow(size) : Buffer.from(new SharedArrayBuffer(size));
@@ -374,7 +379,7 @@ function orderOf(segment: Segment): Uint32Array {
   return segment.order;
 }
 
-/** The start of an entry in its segment's buffer. */
+/** The start of an entry in its segment's buffer. A mask gives a small integer, which a subtraction would not. */
 export function offsetOf(address: number): number {
-  return address - Math.floor(address / ADDRESSES_PER_SEGMENT) * ADDRESSES_PER_SEGMENT;
+  return address & (ADDRESSES_PER_SEGMENT - 1);
 }

@@ -57,6 +57,13 @@ test('entries are found at their addresses, whatever was added, removed and move
   t.pass();
 });
 
+test('the first address is too large for 32 bits, like those of a node that has run for long', (t) => {
+  const segments = new Segments();
+  const address = write(segments, 1, '"first"');
+  t.true(address >= 2 ** 32);
+  t.is(dataAt(segments, address), '"first"');
+});
+
 test('the memory of removed entries is reclaimed', (t) => {
   const segments = new Segments();
   const kept: number[] = [];
