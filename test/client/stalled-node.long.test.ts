@@ -17,22 +17,30 @@ async function listen(t: ExecutionContext, server: Server): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** Starts a proxy to the node. It drops the bytes of a connection while `isDropped` is true for what the client has sent on it. */
+function startProxy(t: ExecutionContext, url: string, isDropped: (sent: string) => boolean): Promise<string> {
+  const proxy = createServer((client) => {
+    const node = connectTcp(Number(new URL(url).port), '127.0.0.1');
+    let sent = '';
+    client.on('data', (bytes) => (sent += bytes));
+    for (const [from, to] of [
+      [client, node],
+      [node, client],
+    ] as const)
+      from
+        .on('data', (bytes) => isDropped(sent) || to.write(bytes))
+        .on('close', () => to.destroy())
+        .on('error', () => {});
+  });
+  return listen(t, proxy);
+}
+
 for (const transport of ['websocket', 'sse', 'poll'] as const) {
   test(`over ${transport}, a reader whose node falls silent gets the next message from another`, async (t) => {
     const [stalling, other] = await startCluster(t, 2);
     let isStalled = false;
-    const proxy = createServer((client) => {
-      const node = connectTcp(Number(new URL(stalling!.url).port), '127.0.0.1');
-      for (const [from, to] of [
-        [client, node],
-        [node, client],
-      ] as const)
-        from
-          .on('data', (bytes) => isStalled || to.write(bytes))
-          .on('close', () => to.destroy())
-          .on('error', () => {});
-    });
-    const client = connect(await listen(t, proxy), { transports: [transport], relay: true });
+    const url = await startProxy(t, stalling!.url, () => isStalled);
+    const client = connect(url, { transports: [transport], relay: true });
     t.teardown(() => client.close());
     const received: unknown[] = [];
     client.subscribe('room').on('message', ({ data }) => received.push(data));
@@ -43,6 +51,28 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     t.deepEqual(received, [1]);
   });
 }
+
+test('a stream whose connection alone falls silent is replaced, without a reconnect', async (t) => {
+  const node = await startNode(t);
+  let stream: string | undefined;
+  let isForgotten = false;
+  const url = await startProxy(t, node.url, (sent) => {
+    if (!isForgotten && sent.includes('moves=1')) stream = sent;
+    return isForgotten && sent === stream;
+  });
+  const client = connect(url, { transports: ['sse'] });
+  t.teardown(() => client.close());
+  const received: unknown[] = [];
+  client.subscribe('room').on('message', ({ data }) => received.push(data));
+  await client.ready();
+  const states: string[] = [];
+  client.on('state', ({ state }) => states.push(state));
+  isForgotten = true;
+  await node.publish('room', 1);
+  await until(() => received.length > 0);
+  t.deepEqual(received, [1]);
+  t.false(states.includes('connecting'));
+});
 
 for (const [transport, fault] of [
   ['sse', 'hangs up'],

@@ -102,6 +102,10 @@ export class HttpReader {
     return this.#subscriptions.size > 0 ? performance.now() - this.#heardAt : 0;
   }
 
+  get isStreaming(): boolean {
+    return this.#streams.size > 0;
+  }
+
   isUnanswered(channel: string): boolean {
     return this.#subscriptions.get(channel)?.isActive === false;
   }

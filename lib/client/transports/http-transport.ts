@@ -57,6 +57,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
   /** A digest of the failed nodes, if all nodes share one address. When it changes, this client's node may have died. */
   #failedNodesDigest: string | undefined;
   #lossyUntil = 0;
+  /** Earlier releases send few heartbeats, and a proxy may drop them, so until this time a silent stream is not replaced again. */
+  #keepsStreamUntil = 0;
   /** How long the latest answer to a publish took. */
   #lastPublishMs = 0;
   /** When `hello=node` was last answered; infinite while it is in flight. */
@@ -331,8 +333,16 @@ class HttpTransport implements TransportConnection, ReaderHost {
     // a poll that is downloading shows that the node is alive
     if (this.#reader.isDownloading) return this.#deliverLater({ type: 'pong' });
     await this.#greetNode();
-    if (this.isLossy && this.#reader.silentMs > TIMEOUTS.silenceMs) this.#reader.restart();
+    if (this.#reader.silentMs > TIMEOUTS.silenceMs) this.#replaceSilentRequest();
     this.deliver({ type: 'pong' });
+  }
+
+  /** The node answers pings, but a firewall may have forgotten the connection of the stream. For a poll, silence is normal. */
+  #replaceSilentRequest(): void {
+    const now = performance.now();
+    if (!this.isLossy && (!this.#reader.isStreaming || now < this.#keepsStreamUntil)) return;
+    this.#keepsStreamUntil = now + LOSSY_MS;
+    this.#reader.restart();
   }
 
   /** Converts the HTTP response to a protocol message, which has the same fields plus `type` and `ref`. */
