@@ -32,6 +32,9 @@ export const LIFECYCLE_TIMES = {
   gossipMs: 200,
 } as const;
 
+/** If this share of the entries is left at the end of a drain, more time would not have helped. */
+const STALLED_SHARE = 0.9;
+
 type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
 
 interface LifecycleParts extends DeliveryParts {
@@ -65,6 +68,7 @@ export class Lifecycle {
   #drainBeganAt = 0;
   #drainDeadline = 0;
   #hasWarnedOfWaiting = false;
+  #entriesLeftMax = 0;
   /** The drain waits for presence events from before `upTo`. `progressAt`: when the `oldest` pending one last changed. */
   #pendingEvents: { readonly upTo: number; oldest: number; progressAt: number } | undefined;
   /** When this node announced that it has left. It then lingers in the state `draining`, to finish copying. */
@@ -149,6 +153,7 @@ export class Lifecycle {
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const unconfirmed = this.#parts.handover.offerUnconfirmed(now);
+    this.#entriesLeftMax = Math.max(this.#entriesLeftMax, unconfirmed.entriesLeft);
     const mayBeCutOff = this.#mayBeCutOff();
     const mayHaveSuccessor = this.#hasSuccessor() || mayBeCutOff;
     const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !mayHaveSuccessor;
@@ -205,15 +210,17 @@ export class Lifecycle {
     if (lingeredMs < lingerMs + (isStillHandingOver ? extraLingerMs : 0)) return;
     if (!isCopied && entriesLeft > 0)
       this.#parts.ports.warn?.(
-        `this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`,
+        `this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied(entriesLeft)}`,
       );
     this.#enter('left');
     this.#report('left', isCopied ? { slotsLeft: 0, entriesLeft: 0 } : unconfirmed);
   }
 
-  #whyNotCopied(): string {
+  #whyNotCopied(entriesLeft: number): string {
     if (!this.#hasSuccessor()) return 'all other nodes have failed or are leaving';
-    return this.#leftAt! >= this.#drainDeadline ? 'raise --drain-timeout' : 'a successor has not confirmed them';
+    if (this.#leftAt! < this.#drainDeadline) return 'a successor has not confirmed them';
+    if (entriesLeft < STALLED_SHARE * this.#entriesLeftMax) return 'raise --drain-timeout';
+    return 'copying has hardly advanced; look for a broken or slow link in the logs of the other nodes';
   }
 
   #hasSuccessor(): boolean {

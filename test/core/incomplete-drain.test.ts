@@ -101,6 +101,18 @@ test('a node whose successor falls silent does not blame its timeout', (t) => {
   t.regex(leaver.warnings.join(), /up to 1 messages not handed over: a successor has not confirmed them/);
 });
 
+test('a node whose successors cannot reach each other does not blame its timeout', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, { slots: 256, drainTimeoutMs: DRAIN_TIMEOUT_MS });
+  const [leaver, a, b] = cluster.nodes as [TestNode, TestNode, TestNode];
+  cluster.cut(a, b);
+  for (let i = 0; i < 100; i++) cluster.publish(leaver, `c${i}`, i);
+  cluster.run(5_000);
+  leaver.core.drain(cluster.now);
+  cluster.runUntil(() => leaver.core.state === 'left', 2 * DRAIN_TIMEOUT_MS);
+  t.regex(leaver.warnings.join(), /not handed over: copying has hardly advanced; look for a broken or slow link/);
+});
+
 test('a cluster with a failed member stops without waiting for it', (t) => {
   const { cluster } = filledCluster(3);
   const [failed, ...rest] = cluster.nodes;
