@@ -1,41 +1,60 @@
 /**
  * The order in which waiting publishers pass the intake. In a single line, a chat message would wait behind megabytes
- * of bulk traffic. Light and heavy publishers therefore have a line each, and while both lines have waiters, each gets
- * half of the bytes.
+ * of bulk traffic. There are therefore several lines, and those with waiters get equal shares of the bytes.
  */
+
+/** Small requests have their own line, because a flood of them would hold up the light connections. */
+export type LineName = 'lightConnections' | 'smallRequests' | 'heavy';
+
+interface Line<T> {
+  /** In the order of arrival. */
+  readonly waiters: Set<T>;
+  /** How many more bytes it has got than the line whose turn it was last. Never negative, so an empty line cannot save up. */
+  bytes: number;
+}
+
 export class IntakeQueue<T> {
-  /** Each line is in the order of arrival. Invariant: no waiter is in both. */
-  readonly #light = new Set<T>();
-  readonly #heavy = new Set<T>();
-  /** How many more bytes the light line has got than the heavy one, since both have had waiters. */
-  #lightLead = 0;
-  #wasLightTaken = false;
+  /** Invariant: no waiter is in two lines. */
+  readonly #byName: Readonly<Record<LineName, Line<T>>> = {
+    lightConnections: { waiters: new Set(), bytes: 0 },
+    smallRequests: { waiters: new Set(), bytes: 0 },
+    heavy: { waiters: new Set(), bytes: 0 },
+  };
+  readonly #lines = Object.values(this.#byName);
+  #lastTaken = this.#byName.heavy;
+  #size = 0;
 
   get size(): number {
-    return this.#light.size + this.#heavy.size;
+    return this.#size;
   }
 
   /** A waiter that is already in a line keeps its place. */
-  add(waiter: T, isLight: boolean): void {
-    if (!this.#light.has(waiter) && !this.#heavy.has(waiter)) (isLight ? this.#light : this.#heavy).add(waiter);
+  add(waiter: T, name: LineName): void {
+    if (this.#lines.some(({ waiters }) => waiters.has(waiter))) return;
+    this.#byName[name].waiters.add(waiter);
+    this.#size++;
   }
 
   delete(waiter: T): void {
-    this.#light.delete(waiter);
-    this.#heavy.delete(waiter);
+    for (const { waiters } of this.#lines) if (waiters.delete(waiter)) this.#size--;
   }
 
   /** Removes and returns the waiter whose turn it is. */
   take(): T | undefined {
-    if (this.#light.size === 0 || this.#heavy.size === 0) this.#lightLead = 0;
-    this.#wasLightTaken = this.#light.size > 0 && this.#lightLead <= 0;
-    const [next] = this.#wasLightTaken ? this.#light : this.#heavy;
-    if (next !== undefined) this.delete(next);
-    return next;
+    let next: Line<T> | undefined;
+    for (const line of this.#lines)
+      if (line.waiters.size > 0 && line.bytes < (next?.bytes ?? Number.POSITIVE_INFINITY)) next = line;
+    if (next === undefined) return undefined;
+    const level = next.bytes;
+    for (const line of this.#lines) line.bytes = Math.max(0, line.bytes - level);
+    this.#lastTaken = next;
+    const [waiter] = next.waiters;
+    this.delete(waiter!);
+    return waiter;
   }
 
   /** Counts bytes of the waiter that was taken last. */
   charge(bytes: number): void {
-    this.#lightLead += this.#wasLightTaken ? bytes : -bytes;
+    this.#lastTaken.bytes += bytes;
   }
 }

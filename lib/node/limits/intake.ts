@@ -7,7 +7,7 @@
 import { HalodError } from '../../base/errors.js';
 import { MESSAGE_OVERHEAD_BYTES } from '../../core/delivery/routing/publish-windows.js';
 import type { Stats } from '../stats.js';
-import { IntakeQueue } from './intake-queue.js';
+import { IntakeQueue, type LineName } from './intake-queue.js';
 import { RequestQueue } from './request-queue.js';
 
 export const BYTES_PER_TURN = 1024 * 1024;
@@ -24,7 +24,7 @@ const ACCEPTING = { bytes: 256 * 1024, turns: 32 } as const;
  * small message.
  */
 const BYTES_PER_RESUME = 64 * 1024;
-/** A publisher is light if it waits with at most this much, unless it has just used up its turn. */
+/** A request is small up to this size. A connection is light if it waits with no more, unless it has just used up its turn. */
 const LIGHT_BYTES_MAX = 4 * 1024;
 /** If the bodies of waiting requests are this large, further requests are refused. */
 const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
@@ -44,6 +44,10 @@ const REFUSAL = new HalodError('overloaded', 'this node receives more than the c
  */
 export function refusalDelayMs(error: unknown, waitedMs: number): number {
   return error === REFUSAL ? Math.max(0, Math.round(REFUSAL_DELAY_MS - waitedMs)) : 0;
+}
+
+function lineOfRequest(bytes: number): 'smallRequests' | 'heavy' {
+  return bytes <= LIGHT_BYTES_MAX ? 'smallRequests' : 'heavy';
 }
 
 export interface IntakeWaiter {
@@ -68,8 +72,8 @@ export interface IntakePorts {
 export class Intake {
   readonly #ports: IntakePorts;
   readonly #waiting = new IntakeQueue<IntakeWaiter>();
-  /** The waiters in `#waiting` that can be refused. Invariant: `#requestBytes` is the sum of their bytes. */
-  readonly #requests = new RequestQueue<WaitingRequest>();
+  /** The waiters in `#waiting` that can be refused, by their line. Invariant: `#requestBytes` is the sum of their bytes. */
+  readonly #requests = { smallRequests: new RequestQueue<WaitingRequest>(), heavy: new RequestQueue<WaitingRequest>() };
   #requestBytes = 0;
   /** Since when publishers have been waiting without a break, and up to when that time is in the stats. */
   #waitingSince = 0;
@@ -128,11 +132,15 @@ export class Intake {
 
   /** Only a waiter that keeps its own messages in order may give `bytes`, with which it can overtake heavy publishers. */
   wait(waiter: IntakeWaiter, bytes = Number.POSITIVE_INFINITY): void {
+    this.#waitIn(bytes <= LIGHT_BYTES_MAX && waiter !== this.#resumed ? 'lightConnections' : 'heavy', waiter);
+  }
+
+  #waitIn(line: LineName, waiter: IntakeWaiter): void {
     if (this.#waiting.size === 0 && this.#resumed === null) {
       this.#waitingSince = this.#ports.now();
       this.#countedUpTo = this.#waitingSince;
     }
-    this.#waiting.add(waiter, bytes <= LIGHT_BYTES_MAX && waiter !== this.#resumed);
+    this.#waiting.add(waiter, line);
     this.#schedule();
   }
 
@@ -149,23 +157,24 @@ export class Intake {
 
   /** Whether the queue has room for a request of this size. */
   mayWait(bytes: number): boolean {
-    return !this.#requests.isFull && this.#requestBytes + bytes <= REQUEST_BYTES_MAX;
+    return !this.#requests[lineOfRequest(bytes)].isFull && this.#requestBytes + bytes <= REQUEST_BYTES_MAX;
   }
 
   /** Resolves when the request may pass. @throws HalodError `overloaded` if that takes too long, or too many requests wait */
   async passOrRefuse(bytes: number): Promise<void> {
     if (this.tryPass(bytes)) return;
     if (!this.mayWait(bytes)) throw this.refusal();
+    const line = lineOfRequest(bytes);
     await new Promise<void>((resolve, refuse) => {
       const resume = (): void => {
-        this.#requests.deleteServed(request);
+        this.#requests[line].deleteServed(request);
         this.#requestBytes -= bytes;
         resolve();
       };
       const request = { bytes, resume, refuse };
-      this.#requests.add(request, this.#ports.now());
+      this.#requests[line].add(request, this.#ports.now());
       this.#requestBytes += bytes;
-      this.wait(request);
+      this.#waitIn(line, request);
     });
     this.charge(1, bytes);
   }
@@ -215,7 +224,7 @@ export class Intake {
     if (this.#waiting.size === 0) return;
     const now = this.#ports.now();
     this.#reportBackpressure(now);
-    for (const request of this.#requests.takeRefused(now)) {
+    for (const request of Object.values(this.#requests).flatMap((queue) => queue.takeRefused(now))) {
       this.#waiting.delete(request);
       this.#requestBytes -= request.bytes;
       request.refuse(this.refusal());

@@ -75,6 +75,32 @@ test('many light publishers and a heavy one get half of the bytes each', async (
   t.is(whileBothWait.filter((name) => name === 'heavy').length, 10);
 });
 
+test('a small request is accepted while larger ones are refused, and overtakes those that wait', async (t) => {
+  let [now, hasRoom] = [0, false];
+  const intake = new Intake({ stats: new Stats(), hasRoom: () => hasRoom, now: () => now });
+  const passed: string[] = [];
+  const send = (name: string, bytes: number) => intake.passOrRefuse(bytes).then(() => passed.push(name));
+  const overdue = send('overdue', 20_000);
+  now += 1_000;
+  const larger = Array.from({ length: 16 }, () => send('larger', 20_000));
+  now += 1_000;
+  await t.throwsAsync(overdue, { code: 'overloaded' });
+  await t.throwsAsync(send('refused', 20_000), { code: 'overloaded' });
+  const small = send('small', 200);
+  hasRoom = true;
+  await Promise.all([...larger, small]);
+  t.deepEqual(passed, ['small', ...Array(16).fill('larger')]);
+});
+
+test('a light connection does not wait behind a flood of small requests', async (t) => {
+  const intake = newIntake();
+  const passed: string[] = [];
+  intake.charge(1, BYTES_PER_TURN);
+  const flood = Array.from({ length: 1_000 }, () => intake.passOrRefuse(200).then(() => passed.push('request')));
+  await Promise.all([...flood, addPublisher(intake, 'light', 200, 1, passed)]);
+  t.is(passed[0], 'light');
+});
+
 test('the time during which publishers wait is counted, and a long wait is logged', async (t) => {
   const [stats, warnings] = [new Stats(), [] as string[]];
   let [now, hasRoom] = [0, false];
