@@ -271,9 +271,9 @@ rule(
 
 rule('a publisher waits while the cluster does not keep up', publishes, [0, 200], async (probe) => {
   const overload = mock.method(probe.node.core, 'hasRoomForPublishes', () => false);
-  const wait = mock.method(contextOf(probe.node).intake, 'wait');
+  const waitedBefore = probe.node.stats.backpressureSeconds;
   const answered = probe.send();
-  await until(() => wait.mock.callCount() > 0, 'the publisher to wait');
+  await until(() => probe.node.stats.backpressureSeconds > waitedBefore, 'the publisher to wait');
   const passed = probe.counted('publishesHttp');
   overload.mock.restore();
   return [passed, await answered];

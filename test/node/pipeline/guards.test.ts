@@ -180,9 +180,9 @@ const GUARDS: Readonly<Record<string, Guard>> = {
       await ann.publish('other', 'hi');
       const overload = mock.method(node.core, 'hasRoomForPublishes', () => false);
       t.true(await (await enter()).read('room'));
-      const wait = mock.method(contextOf(node).intake, 'wait');
+      const waitedBefore = node.stats.backpressureSeconds;
       const published = ann.publish('room', 'hi');
-      await until(() => wait.mock.callCount() > 0, 'the publisher to wait');
+      await until(() => node.stats.backpressureSeconds > waitedBefore, 'the publisher to wait');
       t.deepEqual(await stored(node), []);
       overload.mock.restore();
       t.true(await published);
