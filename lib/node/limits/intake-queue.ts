@@ -22,21 +22,19 @@ export class IntakeQueue<T> {
   };
   readonly #lines = Object.values(this.#byName);
   #lastTaken = this.#byName.heavy;
-  #size = 0;
 
   get size(): number {
-    return this.#size;
+    const { lightConnections, smallRequests, heavy } = this.#byName;
+    return lightConnections.waiters.size + smallRequests.waiters.size + heavy.waiters.size;
   }
 
   /** A waiter that is already in a line keeps its place. */
   add(waiter: T, name: LineName): void {
-    if (this.#lines.some(({ waiters }) => waiters.has(waiter))) return;
-    this.#byName[name].waiters.add(waiter);
-    this.#size++;
+    if (!this.#lines.some(({ waiters }) => waiters.has(waiter))) this.#byName[name].waiters.add(waiter);
   }
 
   delete(waiter: T): void {
-    for (const { waiters } of this.#lines) if (waiters.delete(waiter)) this.#size--;
+    for (const { waiters } of this.#lines) waiters.delete(waiter);
   }
 
   /** Removes and returns the waiter whose turn it is. */
@@ -49,7 +47,7 @@ export class IntakeQueue<T> {
     for (const line of this.#lines) line.bytes = Math.max(0, line.bytes - level);
     this.#lastTaken = next;
     const [waiter] = next.waiters;
-    this.delete(waiter!);
+    next.waiters.delete(waiter!);
     return waiter;
   }
 
