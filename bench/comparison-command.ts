@@ -14,7 +14,7 @@ import { GROUP_VARIABLE, runInSlowMotion } from './harness/slow-motion.js';
 import { SYSTEMS } from './peers/registry.js';
 import type { ComparedSystem } from './peers/system.js';
 import { PROGRAMS } from './programs.js';
-import { capacityReport } from './workloads/capacity/report.js';
+import { capacityReport, roomsReport } from './workloads/capacity/report.js';
 import { MACHINES } from './workloads/capacity/splits.js';
 import { WORKLOADS } from './workloads/registry.js';
 import { onAtMost, SCALE_CASES } from './workloads/scale/cases.js';
@@ -140,7 +140,8 @@ async function compare(options: Options): Promise<boolean> {
   await runAll(jobs, { ...options, origin: originOf(command) }, comparison, new Progress(), save);
   if (comparison.cells.length === 0)
     throw new Error(`${files.directory} has no results; leave out --runs 0 to measure`);
-  const tables = [capacityReport(comparison)?.sections.capacity, ...summaryOf(comparison).map(({ text }) => text)];
+  const sections = [...roomsReport(comparison), ...summaryOf(comparison)];
+  const tables = [capacityReport(comparison)?.sections.capacity, ...sections.map(({ text }) => text)];
   console.log([...tables.filter(Boolean), `all figures are in ${files.pageFile}`].join('\n\n'));
   if (options.docs === true) {
     const { written, incomplete } = writeToDocs(comparison);

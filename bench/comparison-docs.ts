@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Comparison } from './comparison.js';
 import { summaryOf } from './comparison-summary.js';
-import { capacityReport } from './workloads/capacity/report.js';
+import { capacityReport, roomsReport } from './workloads/capacity/report.js';
 
-const PAGES = ['docs/performance.md', 'docs/design/measuring.md'];
+const PAGE = 'docs/performance.md';
 const CHART = 'docs/charts/capacity.svg';
 const SECTION = /(?<=<!-- bench: (\w+) -->\n)[\s\S]*?(?=<!-- end of \1 -->)/g;
 
@@ -19,16 +19,13 @@ export function writeToDocs(comparison: Comparison): { written: string[]; incomp
     cells: comparison.cells.filter(({ peer }) => peer !== 'halod-earlier'),
   });
   const measured = [
-    ...Object.entries(capacity?.sections ?? {}).map(([name, text]) => ({
-      name,
-      text,
-      isComplete: capacity?.isComplete,
-    })),
+    ...(capacity ? [{ name: 'capacity', text: capacity.sections.capacity, isComplete: capacity.isComplete }] : []),
+    ...roomsReport(comparison),
     ...summaryOf(comparison),
   ];
   const complete = measured.filter(({ isComplete }) => isComplete);
   const sections = Object.fromEntries(complete.map(({ name, text }) => [name, text]));
-  for (const page of PAGES) writeFileSync(page, withSections(readFileSync(page, 'utf8'), sections));
+  writeFileSync(PAGE, withSections(readFileSync(PAGE, 'utf8'), sections));
   if (capacity?.isComplete) writeFileSync(CHART, capacity.chart);
   return {
     written: Object.keys(sections),

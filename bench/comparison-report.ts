@@ -5,7 +5,7 @@ import type { Chart } from './harness/chart.js';
 import { type Report, type ResultFiles, table } from './harness/report.js';
 import { median, printed, printedRuns } from './harness/stats.js';
 import { SYSTEMS } from './peers/registry.js';
-import { capacityReport } from './workloads/capacity/report.js';
+import { capacityReport, roomsReport } from './workloads/capacity/report.js';
 import { WORKLOADS } from './workloads/registry.js';
 import type { Workload } from './workloads/workload.js';
 
@@ -107,10 +107,10 @@ export function comparisonReport(comparison: Comparison, files: ResultFiles): Re
   const capacity = capacityReport(comparison);
   const page = [
     '# halod compared with other systems',
-    'Servers and generator share the cores; everything is on 127.0.0.1. Figures are the median (smallest..largest) of the runs. How they are measured: [benchmarks](../../docs/benchmarks.md).',
+    'Servers and generator share the cores; everything is on 127.0.0.1. Figures are the median (smallest..largest) of the runs. How they are measured: [benchmarks](../README.md).',
     '## Summary',
     ...Object.values(capacity?.sections ?? {}),
-    ...summaryOf(comparison).map(({ text }) => text),
+    ...[...roomsReport(comparison), ...summaryOf(comparison)].map(({ text }) => text),
     '## Ratios',
     'The ratio is computed for each round of runs; shown is the median of all rounds.',
     ratios(comparison),

@@ -4,14 +4,12 @@ import { provenanceOf } from './comparison-provenance.js';
 import { table } from './harness/report.js';
 import { median, printed } from './harness/stats.js';
 import { centrifugo, centrifugoHistory, centrifugoProduction } from './peers/centrifugo.js';
-import { halod, halodCentrifugo, halodEmbedded, halodOneCopy, halodProduction } from './peers/halod.js';
+import { halod, halodCentrifugo, halodEmbedded, halodProduction } from './peers/halod.js';
 import { nats } from './peers/nats.js';
-import { socketioSharded } from './peers/socketio.js';
 import type { ComparedSystem } from './peers/system.js';
-import { away } from './workloads/away.js';
 import { cold } from './workloads/cold.js';
+import { fanout } from './workloads/fanout.js';
 import { idle } from './workloads/idle.js';
-import { latency } from './workloads/latency.js';
 import { requests } from './workloads/requests.js';
 import { storm } from './workloads/storm.js';
 import { unicast } from './workloads/unicast.js';
@@ -32,19 +30,13 @@ const UNICAST = { title: 'Deliveries/s', workload: unicast, key: 'perSecond' };
 const PRODUCTION = { own: halodProduction, other: centrifugoProduction };
 const EMBEDDED = { ...UNICAST, own: halodEmbedded, other: halod };
 const STORM = { ...PRODUCTION, workload: storm };
-const AWAY = { workload: away, other: centrifugoHistory };
-const QUIET = { workload: cold, other: centrifugo };
-const P99_QUIET = { ...QUIET, title: 'p99 ms at 1,000/s', key: 'p99Ms' };
-const P99_BUSY = { title: 'p99 ms at 10,000/s', workload: latency, variant: 1, key: 'p99Ms' };
+const QUIET = { workload: cold, other: centrifugoHistory };
+const FIRST = { workload: fanout, variant: 2, other: centrifugoHistory };
 
 const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   production: [
     { ...UNICAST, ...PRODUCTION },
     { ...UNICAST, ...PRODUCTION, title: 'Server CPU µs per delivery', key: 'serverMicros' },
-  ],
-  embedded: [
-    { ...EMBEDDED, title: 'Deliveries/s of one embedded node', variant: 1 },
-    { ...EMBEDDED, title: 'Deliveries/s of three embedded nodes' },
   ],
   connections: [
     { title: 'New connections/s', workload: idle, key: 'connectsPerSecond', other: centrifugo },
@@ -58,9 +50,9 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     { ...STORM, title: 'Other users: p99 ms during the storm', key: 'p99Ms' },
   ],
   throughput: [
-    { ...UNICAST, other: centrifugo },
+    { ...UNICAST, other: centrifugoHistory },
     { ...UNICAST, other: nats },
-    { ...UNICAST, title: 'Deliveries/s with `--copies 1`', own: halodOneCopy, other: nats },
+    { ...EMBEDDED, title: 'Deliveries/s of nodes inside apps' },
     { ...UNICAST, title: "Deliveries/s to Centrifugo's clients", own: halodCentrifugo, other: centrifugoHistory },
     {
       title: 'HTTP publishes/s, one message each',
@@ -71,15 +63,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   ],
   latency: [
     { ...QUIET, title: 'p50 ms at 1,000/s', key: 'p50Ms' },
-    P99_QUIET,
-    { ...P99_QUIET, other: socketioSharded },
+    { ...QUIET, title: 'p99 ms at 1,000/s', key: 'p99Ms' },
     { ...QUIET, title: 'p99 ms at 1,000/s, in the first 10 s', key: 'firstP99Ms' },
-    { ...P99_BUSY, other: centrifugo },
-    { ...P99_BUSY, other: socketioSharded },
     { ...QUIET, title: 'CPU µs per delivery at 1,000/s', key: 'serverMicros' },
-    { ...QUIET, title: 'CPU µs per delivery at 1,000/s, in the first 10 s', key: 'firstMicros' },
-    { ...AWAY, title: 'ms to catch up on 5 × 1,000 messages', key: 'laterMs' },
-    { ...AWAY, title: 'ms to catch up, the first time', key: 'recoveryMs' },
+    { ...FIRST, title: 'First 40 messages to a room of 2,000: median ms', key: 'p50Ms' },
+    { ...FIRST, title: 'The slowest of those, ms', key: 'p99Ms' },
   ],
 };
 

@@ -12,12 +12,7 @@ export type { ClusterInfo, NodeInfo } from './core/cluster/cluster-info.js';
 export type { Core as NodeCore } from './core/core.js';
 export type { Snapshot } from './core/features/presence/types.js';
 export type { DrainProgress, NodeState } from './core/host/ports.js';
-export type { AppPatternSubscription } from './node/app/pattern-subscription.js';
-export type { AppPublishOptions } from './node/app/publish.js';
-export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';
-export { createToken, type NewToken } from './node/auth/create-token.js';
-export type { KickOptions, RevokeOptions, RevokeResult } from './node/auth/revoker.js';
-export { type CreateNodeOptions, createNode } from './node/create-node.js';
+export { createToken, type NewToken } from './node/access/auth/create-token.js';
 export type {
   AppAction as Action,
   AskedPattern,
@@ -28,9 +23,16 @@ export type {
   OnPublish,
   PreparedRequest,
   Who,
-} from './node/embedding.js';
-export type { CloseOptions, NodeEvents } from './node/events.js';
+} from './node/access/auth/hooks.js';
+export type { KickOptions, RevokeOptions, RevokeResult } from './node/access/auth/revoker.js';
+export { toRequest } from './node/access/auth/to-request.js';
+export type { AppPatternSubscription } from './node/app/pattern-subscription.js';
+export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';
+export { type CreateNodeOptions, createNode } from './node/create-node.js';
 export type { Node } from './node/node.js';
+export type { CloseOptions, NodeEvents } from './node/process/events.js';
+export type { AppPublishOptions } from './node/services/publish.js';
+export { type SharedNodeOptions, sharedNode } from './node/shared-node.js';
 export type { Consumer } from './reader/consumer.js';
 export type { ConsumeOptions, GroupChannels, GroupGap, WorkContext } from './wire/client/groups.js';
 export type {

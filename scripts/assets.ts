@@ -4,10 +4,14 @@
  */
 
 import { existsSync } from 'node:fs';
-import { chmod, cp, mkdir, readdir, rm } from 'node:fs/promises';
-import { extname, join } from 'node:path';
+import { chmod, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { extname, join, resolve } from 'node:path';
 import { writeBundles, writeCommonJsTypes, writeConsole } from './bundles.js';
-import { ignoreUnusedTypes } from './unused-types.js';
+import { writeGeneratedModules } from './generated.js';
+import { separateModules } from './modules.js';
+import { writeNodeBundle } from './node-bundle.js';
+import { writePythonFile } from './python-file.js';
+import { ignoreUnusedFiles } from './unused-files.js';
 
 const PAGES = ['lib/console/assets', 'examples/demo/page'];
 /** Extensions of the files to copy. Directories have none, so '' includes them. */
@@ -25,5 +29,18 @@ for (const page of PAGES) {
   await mkdir(target, { recursive: true });
   await cp(page, target, { recursive: true, filter: (source) => COPIED_EXTENSIONS.has(extname(source)) });
 }
-await Promise.all([writeBundles(out), writeCommonJsTypes(out), writeConsole(out), ignoreUnusedTypes(out)]);
+const lib = resolve(out, 'lib');
+await Promise.all([writeBundles(out), writeConsole(out)]);
+await writeGeneratedModules(lib);
+// as a separate module, it keeps its escapes
+const separate = (await separateModules(lib)).add(join(lib, 'node/entrances/routes/page-files.js'));
+await writeNodeBundle(lib, separate);
+await Promise.all([writeCommonJsTypes(out), ignoreUnusedFiles(lib, separate)]);
+await writePythonFile();
+// the package has no source maps, and Vite warns of each one that a module names
+for (const file of separate) {
+  const code = await readFile(file, 'utf8');
+  const end = code.search(/\/\/# sourceMappingURL=\S+\s*$/);
+  if (end >= 0) await writeFile(file, code.slice(0, end));
+}
 await chmod(join(out, 'lib/cli/main.js'), 0o755);

@@ -1,4 +1,4 @@
-# Runs each stage of .ci/run in a job of its own.
+# Runs each stage of .ci/run in a job of its own, and the quick tests on macOS and Windows.
 name: CI
 
 on:
@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [workflows, lint, types, package, site, test, long]
+        stage: [workflows, lint, types, package, site, python, test, long, extended]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The tests install Debian's packages, create network namespaces and mount small disks.
@@ -41,3 +41,24 @@ jobs:
       # Git and Firefox refuse a repository and a home directory that belong to another user.
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
       - run: .ci/run ${{ matrix.stage }}
+
+  quick:
+    name: test (${{ matrix.os }})
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: npm install --global npm@11
+      - run: npm ci
+      # The folder stands for all quick and medium tests.
+      - run: npm test ./test

@@ -52,7 +52,7 @@ jobs:
       - run: npm run torture -- --scenario judge --minutes 20
       - name: Keep the report and the histories
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: torture
           path: |

@@ -1,4 +1,4 @@
-# Publishes the version that a tag such as v1.2.3 names. CONTRIBUTING.md lists the settings that the repository needs.
+# Publishes the version that a tag such as v1.2.3 names. docs/design/releasing.md lists the settings that the repository needs.
 name: Release
 
 on:
@@ -37,8 +37,9 @@ jobs:
     needs: version
     uses: ./.github/workflows/ci.yml
 
+  # npm and PyPI accept a version only once, so they wait for the image, which can be pushed again.
   npm:
-    needs: [version, ci]
+    needs: [version, image-and-chart]
     runs-on: ubuntu-latest
     environment: release
     permissions:
@@ -59,6 +60,7 @@ jobs:
   image-and-chart:
     needs: [version, ci]
     runs-on: ubuntu-latest
+    timeout-minutes: 30
     environment: release
     permissions:
       contents: read
@@ -68,8 +70,8 @@ jobs:
       VERSION: ${{ needs.version.outputs.version }}
     steps:
       - uses: actions/checkout@v5
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
       - uses: azure/setup-helm@v4
       - name: Log in
         env:
@@ -78,7 +80,7 @@ jobs:
         run: |
           docker login "${REGISTRY%%/*}" --username "$LOGIN" --password-stdin <<<"$TOKEN"
           helm registry login "${REGISTRY%%/*}" --username "$LOGIN" --password-stdin <<<"$TOKEN"
-      - uses: docker/build-push-action@v6
+      - uses: docker/build-push-action@v7
         with:
           context: .
           file: examples/deploy/Dockerfile
@@ -96,7 +98,7 @@ jobs:
       - run: helm push "dist/chart/halod-$VERSION.tgz" "oci://$REGISTRY/charts"
 
   python:
-    needs: ci
+    needs: image-and-chart
     runs-on: ubuntu-latest
     environment: release
     permissions:
@@ -124,13 +126,13 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - uses: actions/configure-pages@v5
+      - uses: actions/configure-pages@v6
         id: pages
       - run: npm ci && npm run site
         env:
           SITE_BASE: ${{ steps.pages.outputs.base_path }}/
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: dist/site
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deploy

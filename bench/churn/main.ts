@@ -98,7 +98,7 @@ async function startNodes(): Promise<{ nodes: Remote<ChurnNode>[]; urls: string[
 
 const command = new Command('npm run bench -- churn')
   .description('draw the memory of three nodes over days of churn, with a faster clock')
-  .option('--days <N>', 'each takes one to three minutes', wholeNumber(3), 3)
+  .option('--days <N>', 'each takes one to three minutes', wholeNumber(3), 10)
   .option('--heaps', "save one node's heap after each day, to find what grows");
 
 await run<Options>(command, async ({ days, heaps }) => {

@@ -1,10 +1,9 @@
 /** `npm run bench -- overload`: finds the best rate of three nodes, offers them ten times as much, and checks how they take it. */
-import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from 'commander';
 import { oneOrMore, originOf, run, wholeNumber } from '../harness/command.js';
 import { type Figure, figureTable, missedGoals } from '../harness/figures.js';
-import { cpuMsOf } from '../harness/proc.js';
+import { cpuMsOf, peakMiB } from '../harness/proc.js';
 import { median } from '../harness/stats.js';
 import { TortureCluster } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
@@ -24,10 +23,6 @@ const CLIENT_MIB = 32;
 /** The formula in docs/sizing.md. */
 function allowedMiB(clients: number): number {
   return Math.round(350 + 4 * HISTORY_MIB + CLIENT_MIB + (6_000 * clients) / 2 ** 20);
-}
-
-function peakMiB(pid: number): number {
-  return Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) / 1024;
 }
 
 /** Messages a second, the nodes' CPU time for each stored one, and the cores that the senders take, until `load` resolves. */

@@ -1,7 +1,7 @@
 /** Writes to a source while its node is killed, paused and drained and its server fails over, and checks what the callback of a client gets. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../lib/client/index.js';
-import type { SourceStatus } from '../../lib/node/sources/status.js';
+import type { SourceStatus } from '../../lib/node/services/sources/status.js';
 import { freePort } from '../harness/servers.js';
 import { TortureCluster, until } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';

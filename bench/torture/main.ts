@@ -6,9 +6,10 @@ import { benchmark, oneOrMore, originOf, run, wholeNumber } from '../harness/com
 import { figureTable } from '../harness/figures.js';
 import { Progress } from '../harness/progress.js';
 import { ResultFiles } from '../harness/report.js';
+import type { TortureOutcome } from './harness/outcome.js';
 import { TortureTestbed } from './harness/testbed.js';
 import { brokenGuarantees, type Results, tortureReport } from './report.js';
-import type { TortureOutcome, TortureScenario } from './scenario.js';
+import type { TortureScenario } from './scenario.js';
 import { crowd } from './scenarios/crowd.js';
 import { faults } from './scenarios/faults.js';
 import { growth } from './scenarios/growth.js';

@@ -2,7 +2,7 @@
 import type { Chart } from '../harness/chart.js';
 import { figureTable, missedGoals } from '../harness/figures.js';
 import type { Report, ResultFiles } from '../harness/report.js';
-import type { TortureOutcome } from './scenario.js';
+import type { TortureOutcome } from './harness/outcome.js';
 
 /** The most recent run of a scenario. */
 interface SavedRun extends TortureOutcome {

@@ -1,7 +1,6 @@
-/** What all scenarios have in common: their options, their outcome, and the check at the end. */
-import type { Chart } from '../harness/chart.js';
-import type { Figure } from '../harness/figures.js';
+/** What all scenarios have in common: their options, and the check at the end. */
 import { verdictFigures } from './harness/check.js';
+import type { TortureOutcome } from './harness/outcome.js';
 import type { TortureTestbed, TortureTestbedSettings } from './harness/testbed.js';
 import type { RecordedEvents } from './recorded-events.js';
 
@@ -21,13 +20,6 @@ export interface ScenarioOptions {
   readonly helmName: string;
   /** Shows the progress. */
   say(line: string): void;
-}
-
-export interface TortureOutcome {
-  readonly figures: readonly Figure[];
-  /** One description per violation. A run also fails if a figure misses its goal. */
-  readonly failures: readonly string[];
-  readonly chart?: Chart;
 }
 
 export interface TortureScenario {

@@ -1,8 +1,12 @@
 /** A simulated cluster in which each node has the same users and load, and which counts what the nodes send each other. */
 
+import type { Session } from '../../lib/core/clients/session/session.js';
+import type { SessionSink } from '../../lib/core/clients/session/types.js';
 import { REPORT_INTERVAL_MS } from '../../lib/core/cluster/peer-network.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
+import { frameOf, serverFrame } from '../../lib/node/entrances/connections/frames.js';
+import { readJsonFrame } from '../../lib/wire/client/codec-json.js';
 import type { AppendResult } from '../../lib/wire/entry/entry.js';
 import { LAN } from '../../test/sim/network-options.js';
 import { World } from '../../test/sim/world.js';
@@ -18,6 +22,10 @@ export interface TrafficSetup {
   readonly slots: number;
   readonly usersPerNode: number;
   readonly variant: CopyVariant;
+  /** The users read rooms of this size, and get no messages of their own. It must divide the number of users. */
+  readonly roomSize?: number;
+  /** The messages that a channel keeps. */
+  readonly history?: number;
 }
 
 export interface TrafficLoad {
@@ -28,8 +36,11 @@ export interface TrafficLoad {
   readonly messages: number;
 }
 
-/** `owner`: each message enters at its owner, as with `publisher()`. `any`: an app at each node publishes to all users. */
-export type Entrance = 'owner' | 'any';
+/**
+ * `owner`: each message enters at its owner, as with `publisher()`. `any`: an app at each node publishes to all users.
+ * `socket`: the same, but as a frame of JSON on the app's connection.
+ */
+export type Entrance = 'owner' | 'any' | 'socket';
 
 /** All that nodes have sent each other and have done, divided by the messages. The bytes are without the headers of WebSocket and TCP. */
 export interface TrafficPerMessage {
@@ -38,7 +49,7 @@ export interface TrafficPerMessage {
   readonly calls: number;
 }
 
-interface Reader {
+interface Target {
   readonly channel: string;
   readonly home: TurnProgram;
   /** The last number that the publisher has used in this channel. */
@@ -55,17 +66,22 @@ export class LoadedCluster {
   readonly #world: World;
   readonly #random: SeededRandom;
   readonly #nodes: TurnProgram[] = [];
-  readonly #readers: Reader[] = [];
+  #targets: Target[] = [];
+  readonly #apps = new Map<TurnProgram, Session>();
   readonly #deferMs: number;
+  readonly #roomSize: number;
+  #subscribed = 0;
   #published = 0;
   #acknowledged = 0;
   #delivered = 0;
   #longestWaitMs = 0;
 
-  constructor({ seed, nodes, slots, usersPerNode, variant }: TrafficSetup) {
+  constructor({ seed, nodes, slots, usersPerNode, variant, roomSize = 1, history }: TrafficSetup) {
+    this.#roomSize = roomSize;
     this.#random = new SeededRandom(seed, 3);
     this.#deferMs = variant.deferMs ?? CHANNELS_DEFAULTS.deferMs;
-    const channels = { ...CHANNELS_DEFAULTS, slots, deferMs: this.#deferMs };
+    const limits = { ...CHANNELS_DEFAULTS.history, ...(history !== undefined && { messages: history }) };
+    const channels = { ...CHANNELS_DEFAULTS, slots, history: limits, deferMs: this.#deferMs };
     this.#world = new World({
       seed,
       hosts: nodes,
@@ -84,9 +100,10 @@ export class LoadedCluster {
     // no slot has an entry yet, so the copies can still be placed elsewhere
     const holders = holdersOf(this.#nodes[0]!.core.placement.table, variant);
     for (const { core } of this.#nodes) core.placement.table.holders.set(holders);
-    this.#connectUsers(usersPerNode);
+    const sessions = this.#connectUsers(usersPerNode);
+    if (roomSize > 1) this.#joinRooms(sessions);
     // the first entry of a log comes with its writer, and would make short runs look more expensive
-    for (const reader of this.#readers) this.#publish(reader, 'owner');
+    for (const target of this.#targets) this.#publish(target, 'owner');
     this.#awaitDeliveries();
   }
 
@@ -132,22 +149,54 @@ export class LoadedCluster {
   }
 
   /** Each user connects to its home, and reads its own channel. */
-  #connectUsers(usersPerNode: number): void {
+  #connectUsers(usersPerNode: number): Session[] {
     const { table } = this.#nodes[0]!.core.placement;
     const homes = new Map(this.#nodes.map((home) => [home.id, { home, users: 0 }]));
-    const sink = { entry: () => void this.#delivered++, send: () => undefined, close: () => undefined };
-    for (let i = 0; this.#readers.length < usersPerNode * homes.size; i++) {
+    const sessions: Session[] = [];
+    for (let i = 0; this.#targets.length < usersPerNode * homes.size; i++) {
       const user = `u${1_000_000 + i}`;
       const place = homes.get(table.ownerOf(table.slotOf(`@${user}`))!)!;
       if (place.users++ >= usersPerNode) continue;
       const { home } = place;
-      const request = { user, grants: ALL_GRANTS, firstConnectedAt: 0, relay: false, movable: true };
-      home.receive((now) => home.core.openSession(sink, request, now));
-      this.#readers.push({ channel: `@${user}`, home, seq: 0 });
+      home.receive((now) => sessions.push(this.#openSession(home, user, now)));
+      this.#targets.push({ channel: `@${user}`, home, seq: 0 });
     }
     this.#runUntil('all users are connected', () =>
       this.#nodes.every(({ core }) => core.sessions.admitted.size === usersPerNode),
     );
+    return sessions;
+  }
+
+  /** Replaces the users' own channels as the targets of messages. */
+  #joinRooms(sessions: readonly Session[]): void {
+    const { table } = this.#nodes[0]!.core.placement;
+    const rooms = Array.from({ length: sessions.length / this.#roomSize }, (_, room) => `room:${room}`);
+    const subscribed = this.#subscribed + sessions.length;
+    for (const [i, session] of sessions.entries())
+      session.onMessage({ type: 'subscribe', channel: rooms[i % rooms.length]! }, this.#world.now);
+    this.#targets = rooms.map((channel) => {
+      const owner = table.ownerOf(table.slotOf(channel));
+      return { channel, home: this.#nodes.find(({ id }) => id === owner)!, seq: 0 };
+    });
+    this.#runUntil('all users are in their rooms', () => this.#subscribed === subscribed);
+  }
+
+  /** The session's messages are encoded as for a WebSocket. The user '' is an app. */
+  #openSession({ core }: TurnProgram, user: string, now: number): Session {
+    const sink: SessionSink = {
+      entry: (entry) => {
+        frameOf(entry, 'ws-json');
+        this.#delivered++;
+      },
+      send: (message) => {
+        serverFrame(message, 'ws-json');
+        if (message.type === 'subscribed') this.#subscribed++;
+        if (message.type === 'published' && !('error' in message.results[0]!)) this.#acknowledged++;
+      },
+      close: () => undefined,
+    };
+    const request = { user, grants: ALL_GRANTS, firstConnectedAt: 0, relay: user === '', movable: true };
+    return core.openSession(sink, request, now);
   }
 
   /** The messages of all nodes together are one Poisson process. */
@@ -155,22 +204,34 @@ export class LoadedCluster {
     const world = this.#world;
     for (let i = 0; i < messages; i++) {
       world.run(world.now - meanGapMs * Math.log(1 - this.#random.next()));
-      this.#publish(this.#random.pick(this.#readers), entrance);
+      this.#publish(this.#random.pick(this.#targets), entrance);
     }
   }
 
-  #publish(reader: Reader, entrance: Entrance): void {
-    const node = entrance === 'owner' ? reader.home : this.#random.pick(this.#nodes);
+  #publish(target: Target, entrance: Entrance): void {
+    const node = entrance === 'owner' ? target.home : this.#random.pick(this.#nodes);
+    this.#published++;
+    if (entrance === 'socket') return node.receive((now) => this.#sendFrame(node, target.channel, now));
     // `publisher()` numbers its messages, and the node gives an id to those of a plain app
     const name =
       entrance === 'owner'
-        ? { explicitId: '', publisher: PUBLISHER, seq: ++reader.seq }
+        ? { explicitId: '', publisher: PUBLISHER, seq: ++target.seq }
         : { explicitId: node.core.newId(), publisher: '', seq: 0 };
     const sentAt = this.#world.now;
     const done = (result: AppendResult): void => this.#onAnswer(result, sentAt);
-    const message = { channel: reader.channel, user: '', data: DATA, done };
+    const message = { channel: target.channel, user: '', data: DATA, done };
     node.receive((now) => node.core.publish({ ...message, ...name, firstTriedAt: now }, now));
-    this.#published++;
+  }
+
+  #sendFrame(node: TurnProgram, channel: string, now: number): void {
+    const app = this.#apps.get(node) ?? this.#openSession(node, '', now);
+    this.#apps.set(node, app);
+    readJsonFrame(Buffer.from(`{"type":"publish","ref":1,"messages":[{"channel":"${channel}","data":${DATA}}]}`), {
+      message: (message) => app.onMessage(message, now),
+      onInvalidMessage: ({ message }) => {
+        throw new Error(message);
+      },
+    });
   }
 
   #onAnswer(result: AppendResult, sentAt: number): void {
@@ -181,7 +242,7 @@ export class LoadedCluster {
   #awaitDeliveries(): void {
     this.#runUntil(
       'each message is acknowledged and delivered once',
-      () => this.#acknowledged === this.#published && this.#delivered === this.#published,
+      () => this.#acknowledged === this.#published && this.#delivered === this.#published * this.#roomSize,
     );
   }
 

@@ -21,6 +21,25 @@ function variantOf(readers: number, messagesPerSecond?: number): Variant {
   };
 }
 
+const FIRST = { readers: 2_000, messages: 40, silenceMaxMs: 10_000 } as const;
+
+/** Without a warm-up, and each message only after the previous one has reached all readers. Of so few, p99 is the slowest. */
+const firstMessages: Variant = {
+  ...variantOf(FIRST.readers),
+  name: `the first ${FIRST.messages} messages to ${FIRST.readers.toLocaleString('en-US')} readers, 3 nodes`,
+  async run(testbed) {
+    const { publisher, readers } = testbed;
+    await testbed.connectAll();
+    await readers.sample('last-reader');
+    const from = await testbed.mark();
+    for (let sent = 1; sent <= FIRST.messages; sent++) {
+      await publisher.sweep(0, 1, Number.POSITIVE_INFINITY);
+      await readers.awaitDelivered(sent * FIRST.readers, FIRST.silenceMaxMs);
+    }
+    return { ...(await testbed.since(from)), ...(await readers.latencies()) };
+  },
+};
+
 export const fanout: Workload = {
   name: 'fanout',
   title: 'Fan-out: one channel',
@@ -30,5 +49,5 @@ export const fanout: Workload = {
     { key: 'p99Ms', title: 'p99 ms', better: 'less' },
   ],
   headlines: ['serverMicros', 'p99Ms'],
-  variants: [variantOf(2_000), variantOf(10_000, 10)],
+  variants: [variantOf(2_000), variantOf(10_000, 10), firstMessages],
 };

@@ -14,7 +14,7 @@ const AFTER_CONNECT_MS = 4_000;
 const MEASUREMENT_S = 3;
 /** Files that a process may open besides the measured connections. */
 const OTHER_FILES = 500;
-/** The limit that docs/benchmarks.md asks for. */
+/** The limit that bench/README.md asks for. */
 const USUAL_FILE_LIMIT = 25_000;
 
 /** Undefined if the limit of open files allows this many connections. */

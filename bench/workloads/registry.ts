@@ -1,6 +1,6 @@
 /** All workloads, in the order in which they run and appear in the report. */
 import { away } from './away.js';
-import { capacity } from './capacity/capacity.js';
+import { capacity, rooms } from './capacity/capacity.js';
 import { cold } from './cold.js';
 import { crash } from './crash.js';
 import { fanout } from './fanout.js';
@@ -17,6 +17,7 @@ import type { Workload } from './workload.js';
 
 export const WORKLOADS: readonly Workload[] = [
   capacity,
+  rooms,
   unicast,
   latency,
   cold,

@@ -3,10 +3,20 @@
  * balancer. Each is sent one message after the kill. The users of the other nodes get a steady load, whose latency is recorded.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import { whyNoQuotas, withQuotas } from '../harness/cpu-quota.js';
+import { temporaryDirectory } from '../harness/servers.js';
 import { percentiles } from '../harness/stats.js';
 import type { Figures, Testbed } from '../harness/testbed.js';
+import {
+  DELAYS,
+  delaysSince,
+  type ProbeSetup,
+  readRecords,
+  SAVE_INTERVAL_MS,
+  TRACE_VARIABLE,
+} from '../harness/trace.js';
 import { whyTooFewFiles } from './idle.js';
-import type { Workload, WorkloadOptions } from './workload.js';
+import type { Variant, Workload } from './workload.js';
 
 const BYSTANDERS = { users: 1_000, messagesPerSecond: 100 } as const;
 /** Messages are published through node 0. */
@@ -15,6 +25,10 @@ const VICTIM = 2;
 const CONNECT_AT_ONCE = 100;
 /** Messages a second while each user of the killed node is sent one. */
 const SWEEP_RATE = 5_000;
+/** A handshake costs the generator about as much as the server, so two nodes with this share cannot keep its core busy. */
+const CORE_SHARE = 0.25;
+/** Without it, compiling the path of a message would use up much of a node's share. */
+const WARM_UP = { messagesPerSecond: 1_000, ms: 5_000 } as const;
 const CALM_MS = 3_000;
 const RECOVERY_TIMEOUT_MS = 240_000;
 /** halod keeps this many file descriptors from its clients. */
@@ -27,15 +41,15 @@ async function prepare({ readers, bystanders, publisher }: Testbed, users: numbe
   await readers.useNodes([VICTIM]);
   await readers.connect(BYSTANDERS.users, end, CONNECT_AT_ONCE);
   await readers.useNodes(SURVIVORS);
-  await publisher.pace(BYSTANDERS.messagesPerSecond, 'random', BYSTANDERS.users);
   await publisher.sweep(BYSTANDERS.users, end, SWEEP_RATE);
   await readers.awaitDelivered(users, CALM_MS);
-  await pause(1_000);
 }
 
-async function run(testbed: Testbed, { stormUsers: users }: WorkloadOptions): Promise<Figures> {
+/** `share`: how much of a core each server has, which also scales the rates of messages. */
+async function measure(testbed: Testbed, users: number, share: number): Promise<Figures> {
   const { readers, bystanders, publisher } = testbed;
-  await prepare(testbed, users);
+  await publisher.pace(BYSTANDERS.messagesPerSecond * share, 'random', BYSTANDERS.users);
+  await pause(1_000);
   await bystanders.sample('each-reader');
   await pause(CALM_MS);
   const calm = await bystanders.latencies();
@@ -44,10 +58,10 @@ async function run(testbed: Testbed, { stormUsers: users }: WorkloadOptions): Pr
   await readers.startRecoveryTimer();
   await testbed.killNode(VICTIM);
   const from = await testbed.mark();
-  await publisher.sweep(BYSTANDERS.users, BYSTANDERS.users + users, SWEEP_RATE);
-  const deadline = performance.now() + RECOVERY_TIMEOUT_MS;
+  await publisher.sweep(BYSTANDERS.users, BYSTANDERS.users + users, SWEEP_RATE * share);
+  const deadline = performance.now() + RECOVERY_TIMEOUT_MS / share;
   while ((await readers.mark()).delivered < 2 * users && performance.now() < deadline) await pause(100);
-  const { serverMs, generatorCoresMax, otherCores } = await testbed.since(from);
+  const { serverMs, serverCoresMax, generatorCoresMax, otherCores } = await testbed.since(from);
   await testbed.outcome(); // waits for the messages in flight, which may be the slowest
 
   const { servedMs } = await readers.recoveryTimes();
@@ -55,12 +69,71 @@ async function run(testbed: Testbed, { stormUsers: users }: WorkloadOptions): Pr
   const [halfMs, allMs] = percentiles(servedMs, 0.5, 1);
   return {
     ...(await bystanders.latencies()),
+    killedAtMicros: from.atMicros,
     allServedS: allMs! / 1e3,
     halfServedS: halfMs! / 1e3,
+    calmP50Ms: calm.p50Ms,
     calmP99Ms: calm.p99Ms,
     serverMsEach: serverMs / users,
+    serverCoresMax,
     generatorCoresMax,
     otherCores,
+  };
+}
+
+const sharedCores: Variant = {
+  name: 'shared cores',
+  nodes: 3,
+  setup: ({ bytes, stormUsers }) => ({
+    kind: 'own',
+    readers: BYSTANDERS.users + stormUsers,
+    bystanders: BYSTANDERS.users,
+    isBehindBalancer: true,
+    payloadBytes: bytes,
+  }),
+  async run(testbed, { stormUsers }) {
+    await prepare(testbed, stormUsers);
+    return measure(testbed, stormUsers, 1);
+  },
+};
+
+const equalShares: Variant = {
+  ...sharedCores,
+  name: 'equal shares',
+  async run(testbed, { stormUsers }) {
+    await prepare(testbed, stormUsers);
+    await testbed.publisher.pace(WARM_UP.messagesPerSecond, 'random', BYSTANDERS.users);
+    await pause(WARM_UP.ms);
+    await testbed.outcome();
+    await pause(100); // lets the publisher's timer end
+    // a quota would make the killed node slow to close its connections
+    const pids = testbed.serverPids.filter((pid) => pid !== testbed.cluster.nodes[VICTIM]!.pid);
+    return withQuotas(pids, CORE_SHARE, () => measure(testbed, stormUsers, CORE_SHARE), { isForLatency: true });
+  },
+};
+
+/** Following messages costs the nodes time, so it has runs of its own. */
+function traced(variant: Variant, name: string): Variant {
+  let directory: string;
+  return {
+    name,
+    nodes: variant.nodes,
+    system: 'halod-production',
+    setup(options) {
+      directory = temporaryDirectory();
+      const probe: ProbeSetup = { directory, channels: BYSTANDERS.users };
+      return {
+        ...variant.setup(options),
+        environment: { [TRACE_VARIABLE]: JSON.stringify(probe) },
+        nodeJsOptions: `--import=${new URL('../harness/trace-probe.js', import.meta.url)}`,
+      };
+    },
+    async run(testbed, options) {
+      const figures = await variant.run(testbed, options);
+      await pause(2 * SAVE_INTERVAL_MS);
+      const records = SURVIVORS.map((node) => readRecords(directory, testbed.cluster.nodes[node]!.pid));
+      return { ...figures, ...delaysSince(figures['killedAtMicros']!, records) };
+    },
   };
 }
 
@@ -73,27 +146,27 @@ export const storm: Workload = {
     { key: 'p99Ms', title: 'p99 ms of the other users', better: 'less' },
     { key: 'p50Ms', title: 'their p50 ms', better: 'less' },
     { key: 'calmP99Ms', title: 'their p99 ms before the kill', better: 'less' },
+    { key: 'calmP50Ms', title: 'their p50 ms before the kill', better: 'less' },
     { key: 'halfServedS', title: 'half of the users receive again, s', better: 'less' },
     { key: 'generatorCoresMax', title: 'cores of the busiest generator process' },
+    { key: 'serverCoresMax', title: 'cores of the busiest server' },
+    ...['typical', 'slow'].flatMap((group) =>
+      Object.entries(DELAYS).map(([name, where]) => ({
+        key: `${group} ${name}`,
+        title: `ms of a ${group} message: ${where}`,
+      })),
+    ),
   ],
   headlines: ['allServedS', 'p99Ms'],
   fits: ({ workloads }) => workloads?.includes('storm') === true,
   obstacle({ stormUsers }) {
     const why = whyTooFewFiles(stormUsers + RESERVED_FILES);
-    return why && `${why}, or lower --storm-users`;
+    return why === undefined ? whyNoQuotas() : `${why}, or lower --storm-users`;
   },
   variants: [
-    {
-      name: '3 nodes',
-      nodes: 3,
-      setup: ({ bytes, stormUsers }) => ({
-        kind: 'own',
-        readers: BYSTANDERS.users + stormUsers,
-        bystanders: BYSTANDERS.users,
-        isBehindBalancer: true,
-        payloadBytes: bytes,
-      }),
-      run,
-    },
+    equalShares,
+    sharedCores,
+    traced(equalShares, 'traced with quotas'),
+    traced(sharedCores, 'traced without'),
   ],
 };

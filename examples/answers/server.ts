@@ -24,8 +24,9 @@ app.post('/login', (req, res) => {
 });
 
 const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
-const node = await createNode({
+await createNode({
   server,
+  handleSignals: true,
   channels,
   env: true, // reads the HALOD_… variables
   use: session,
@@ -36,6 +37,4 @@ const node = await createNode({
     if (!stop && !isQuestion) throw new Error('users may only ask, and stop an answer');
   },
 });
-node.on('warning', (text) => console.warn(text));
-process.once('SIGTERM', () => node.close().then(() => process.exit()));
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

@@ -19,7 +19,7 @@ app.get('/token', async (req, res) => {
   res.send(await createToken({ user: String(req.query['user']), secret: tokenSecret, channels: ['board:*'] }));
 });
 const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
-const halod = await createNode({ server, tokenSecret, env: true }); // `env` reads the HALOD_… variables
+// `env` reads the HALOD_… variables
+await createNode({ server, tokenSecret, env: true, handleSignals: true });
 
-process.once('SIGTERM', () => halod.close().then(() => process.exit()));
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

@@ -17,6 +17,7 @@ const app = express().use(sessionMiddleware, express.json());
 const server = app.listen(Number(process.env['PORT'] ?? 3000));
 const halod = await createNode({
   server,
+  handleSignals: true,
   env: true, // reads the HALOD_… variables
   use: sessionMiddleware, // gives `authenticate` the session
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
@@ -39,5 +40,4 @@ app.post('/kick', async (req, res) => {
   if (req.session!['user'] !== 'admin') return void res.sendStatus(403);
   res.json(await halod.kick(req.body.user, req.body.room, { for: '1h' }));
 });
-process.once('SIGTERM', () => halod.close().then(() => process.exit()));
 console.log(`http://localhost:${(server.address() as AddressInfo).port}`);

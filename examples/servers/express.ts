@@ -10,6 +10,7 @@ const server = app.listen(Number(process.env['PORT'] ?? 3000));
 
 const node = await createNode({
   server,
+  handleSignals: true,
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
 });

@@ -3,9 +3,8 @@ import fastify from 'fastify';
 import { createNode } from 'halod';
 
 const app = fastify();
-const node = await createNode({ server: app.server });
-// `onClose` would be too late, because Fastify runs it only after all clients have disconnected
-app.addHook('preClose', () => node.close());
+const node = await createNode({ server: app.server, handleSignals: true });
+// runs Fastify's own `onClose` hooks
 process.once('SIGTERM', () => void app.close());
 
 app.post('/news', ({ body }) => node.publish('news', body));

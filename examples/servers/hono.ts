@@ -8,6 +8,6 @@ const app = new Hono();
 const server = serve({ fetch: app.fetch, port: Number(process.env['PORT'] ?? 3000) }, ({ port }) => {
   console.log(`http://localhost:${port}`);
 });
-const node = await createNode({ server: server as Server });
+const node = await createNode({ server: server as Server, handleSignals: true });
 
 app.post('/news', async (c) => c.json(await node.publish('news', await c.req.json())));

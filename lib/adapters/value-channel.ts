@@ -3,7 +3,8 @@
  * is too large for one message is split across several, and the receivers put it together again.
  */
 import { once } from 'node:events';
-import { Packr, pack, unpack, unpackMultiple } from 'msgpackr';
+import { Packr, pack } from 'msgpackr/pack';
+import { unpack, unpackMultiple } from 'msgpackr/unpack';
 import type { Node, WireMessage } from '../index.js';
 import { privateName } from './private-name.js';
 import { warn } from './warn.js';

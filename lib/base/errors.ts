@@ -106,6 +106,19 @@ export class HalodError extends Error {
     this.code = code;
   }
 
+  /**
+   * Makes `instanceof` also true for the errors of another copy of halod, such as one in a bundle.
+   * @internal
+   */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    // biome-ignore-start lint/complexity/noThisInStatic: subclasses inherit this method, and keep the usual test
+    return (
+      super[Symbol.hasInstance](value) ||
+      (this === HalodError && (value as Error)?.name === 'HalodError' && !!(value as HalodError).toBody)
+    );
+    // biome-ignore-end lint/complexity/noThisInStatic: see above
+  }
+
   /** The HTTP status that belongs to the code. */
   get status(): number {
     // a newer node may send a code that this release does not know

@@ -16,13 +16,17 @@ export const LIMITS = {
   // what clients and apps may send
   /** One WebSocket frame of a client, or one HTTP body. */
   clientFrameBytesMax: 1 * MiB,
+  /** The same if `--message-size` is raised, so that the largest message fits in base64. */
+  largeFrameBytesMax: 2 * MiB,
   /** The body of a request with a key to Centrifugo's server API. It is large because Centrifugo's libraries do not split a batch. */
   serverApiBodyBytesMax: 8 * MiB,
   /** One frame before the client has sent its token, when it only needs to send `connect`. */
   unauthenticatedFrameBytesMax: 8 * KiB,
   batchMessagesMax: 1_000,
-  /** The data of an entry between nodes and on disk. Checkpoints of sources, such as Kafka, may exceed `dataBytesMax`. */
-  entryDataBytesMax: 128 * KiB,
+  /** The data of an entry between nodes and on disk: the largest message in a dead letter. A whole entry must be below 1 MiB. */
+  entryDataBytesMax: 1_016 * KiB,
+  /** The same for releases up to 1.0.0-rc.4. Checkpoints of sources and dead letters use the room above `dataBytesMax`. */
+  smallEntryDataBytesMax: 128 * KiB,
   tokenBytesMax: 4 * KiB,
   /** The query of a URL. */
   queryBytesMax: 8 * KiB,
@@ -34,7 +38,7 @@ export const LIMITS = {
   queriesPerSession: 32,
   /** Unanswered requests of one connection for pages of patterns. */
   patternReadsPerSession: 128,
-  /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */
+  /** Lists, objects and fields in one frame or body, outside `data`. JSON.parse takes up to 1 µs for each and blocks the event loop. */
   jsonValuesMax: 65_536,
   /** Higher than `jsonDepthMax`, so that data which is nested too deeply fails only its own message, not the whole frame. */
   msgpackDepthMax: 64,
@@ -103,6 +107,8 @@ export const LIMITS = {
   requestsUnanswered: 16,
   /** Bytes queued for one client before its connection is closed with `slow`. */
   clientQueueBytesMax: 4 * MiB,
+  /** The same in a cluster with large messages. A client that catches up gets a channel's whole history at once. */
+  largeQueueBytesMax: 32 * MiB,
   /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
   ephemeralQueueBytesMax: 64 * KiB,
   /** Of the messages skipped that way, the newest for each key still waits for the client, up to this many bytes in all. */
@@ -217,8 +223,12 @@ export const LIMITS = {
   groupChannelsMax: 100,
   /** Batches of a group that are leased to workers at the same time. */
   groupLeasesMax: 500,
-  /** A message becomes a dead letter after it has been delivered this often without being acknowledged. */
+  /** By default, a message becomes a dead letter after it has been delivered this often without being acknowledged. */
   groupTriesMax: 5,
+  /** The highest `attempts` that a group may set. */
+  groupAttemptsMax: 100,
+  /** The longest wait between two attempts. */
+  groupBackoffMsMax: 86_400_000,
   /** Slots and logs in one `offer`, `ask` or `inventory` (wire/peer/replication.ts). */
   digestItemsMax: 65_536,
 
@@ -226,3 +236,8 @@ export const LIMITS = {
   /** One record of a history file. One turn of the event loop writes far less, and a node needs this much memory to read one. */
   diskRecordBytesMax: 256 * MiB,
 } as const;
+
+/** The largest frame or body with publishes that a node accepts. */
+export function frameBytesMaxOf({ messageSize }: { readonly messageSize: number }): number {
+  return messageSize > LIMITS.dataBytesMax ? LIMITS.largeFrameBytesMax : LIMITS.clientFrameBytesMax;
+}

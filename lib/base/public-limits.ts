@@ -6,8 +6,10 @@ export const PUBLIC_LIMITS = {
   channelBytesMax: 255,
   messageIdBytesMax: 128,
   userBytesMax: 200,
-  /** Data of one message as JSON text or bytes. */
+  /** Data of one message as JSON text or bytes, unless `--message-size` is raised. A message with more is called large. */
   dataBytesMax: 64 * KiB,
+  /** The highest value of `--message-size`. Nodes and readers carry such messages whatever their own setting. */
+  largeDataBytesMax: 1_000_000,
   /** The nesting depth of lists and objects in data. */
   jsonDepthMax: 32,
   channelsPerSession: 128,

@@ -95,6 +95,12 @@ export const TIMEOUTS = {
   moveMs: 10_000,
   /** A leaving node waits this long for its clients. Each request to move, move and attempt to move restarts the wait. */
   leavingMoveMs: 2_000,
+  /** After `close()`, the app's jobs and streams may go on for this long. */
+  workAfterCloseMs: 5_000,
+  /** The same after a signal, with `handleSignals`. The node must have left within the 10 s that many hosts allow. */
+  workAfterSignalMs: 8_000,
+  /** The time to return the jobs and end the streams that have not finished by then. */
+  interruptMs: 1_000,
   /** A node that has left still answers other nodes for this long, because some do not know yet that it left. */
   lingerMs: 700,
   /** A node that has left lingers up to this much longer if other nodes have not confirmed its entries yet. */

@@ -85,6 +85,8 @@ SIGHUP reads secrets and certificates again, from their files and the config fil
   .action(async (options: Record<string, unknown>, command: Command) => {
     // an unknown command arrives as an argument of this default command, which takes none
     if (command.args.length > 0) throw unknownCommand(command.args[0]!);
+    // an embedded node loads this at the first scrape, but here the pause can come before there are clients
+    await import('../node/entrances/routes/metrics.js');
     const { runStart } = await import('./start/start.js');
     process.exitCode = await runStart(commandLineFlags(command), options['config'] as string | undefined);
   });
@@ -159,6 +161,9 @@ withListOptions(program.command('users'), 'connections or backlog')
 
 withCommonOptions(program.command('groups'))
   .description('list the groups of workers, with the messages that each has not acknowledged')
+  .summary('list the groups of workers, or run the dead letters of one again')
+  .argument('[ACTION]', 'retry: run the dead letters of the group NAME again')
+  .argument('[NAME]', 'the group')
   .action(lazy('runGroups', () => import('./groups.js')));
 
 withCommonOptions(program.command('why'))
@@ -194,6 +199,11 @@ withCommonOptions(program.command('drain'), 'the node that is to leave')
   .description('ask a node to hand over its slots, move its clients and exit')
   .option('--no-wait', 'do not wait until the node is gone')
   .action(lazy('runDrain', () => import('./drain.js')));
+
+withCommonOptions(program.command('forget'))
+  .description('declare failed nodes gone for good, so that they no longer block publishes and backups')
+  .argument('<NODE...>', 'the ids of the nodes, as halod status shows them')
+  .action(lazy('runForget', () => import('./forget.js')));
 
 withCommonOptions(program.command('backup'))
   .description('write the history and the revocations of all nodes to a file; fails if anything may be missing')

@@ -3,7 +3,7 @@ import tls from 'node:tls';
 import type { Command } from 'commander';
 import { readSecretsFile, readTyped } from '../config/typed.js';
 import { secretsIn } from '../config/values.js';
-import { readCertificates } from '../node/tls/pem.js';
+import { readCertificates } from '../node/process/tls/pem.js';
 import { UsageError } from './failure.js';
 import { note, noteColour } from './output.js';
 

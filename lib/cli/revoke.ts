@@ -2,7 +2,7 @@
 
 import { readTime } from '../config/time.js';
 import { ALL_USERS, reachesIntoFuture } from '../core/clients/access/revocations.js';
-import { describeLockout, type RevokeResult } from '../node/auth/revoker.js';
+import { describeLockout, type RevokeResult } from '../node/access/auth/revoker.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { countOf, escaped, formatCount, note, printJson, printLine } from './output.js';

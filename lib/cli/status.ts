@@ -3,7 +3,7 @@
 import { hasSuccessor } from '../core/cluster/membership/successor.js';
 import { isLive } from '../core/cluster/membership/types.js';
 import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
-import type { SourceStatus } from '../node/sources/status.js';
+import type { SourceStatus } from '../node/services/sources/status.js';
 import { formatGroups, getGroups } from './groups.js';
 import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine, rightAligned } from './output.js';
 import type { Rates } from './rates.js';
@@ -51,6 +51,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))
     .filter((node) => node.state !== 'left' && !isReplaced(node));
   const figureTitles = ['slots', 'share', 'clients', ...(rates ? ['in/s', 'out/s'] : []), 'weight'];
+  const hasDeployments = nodes.some(({ deployment }) => deployment !== undefined);
   const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + clientsOf(node), 0);
   return [
@@ -60,7 +61,15 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
     shareBar(cluster),
     '',
     ...formatTable(
-      ['node', 'url', 'state', ...rightAligned(...figureTitles), 'zone', 'version'],
+      [
+        'node',
+        'url',
+        'state',
+        ...rightAligned(...figureTitles),
+        'zone',
+        'version',
+        ...(hasDeployments ? ['deployment'] : []),
+      ],
       nodes.map((node) => [
         colour(node.colour, escaped(node.id)) + (node.id === cluster.self ? colour('dim', ' *') : ''),
         escaped(node.url),
@@ -72,6 +81,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
         String(node.weight),
         escaped(node.zone),
         escaped(node.version),
+        ...(hasDeployments ? [escaped(node.deployment ?? '')] : []),
       ]),
     ),
     '',

@@ -3,7 +3,7 @@ import { decodeJwt } from 'jose';
 import { DEFAULTS } from '../config/options.js';
 import { readSecretsFile } from '../config/typed.js';
 import { secretsIn } from '../config/values.js';
-import { createToken } from '../node/auth/create-token.js';
+import { createToken } from '../node/access/auth/create-token.js';
 import { checkArgument, readDurationMs } from './arguments.js';
 import { UsageError } from './failure.js';
 import { note, printJson, printLine } from './output.js';

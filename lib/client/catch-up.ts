@@ -6,6 +6,7 @@
 
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import { isDeletedBy } from '../reader/edits.js';
 import type { After, ListedDeletion, WireMessage } from '../wire/messages.js';
 import { isStartWord } from '../wire/position/after.js';
 import type { History } from '../wire/queries.js';
@@ -23,7 +24,7 @@ export class CatchUp {
   readonly #reader: ChannelReader;
   /** Deliveries that wait until the history has been read; undefined once it has. */
   #deferred: (() => void)[] | undefined = [];
-  /** More deliveries have arrived than `#deferred` has room for, so the history must be read further. */
+  /** `#deferred` may lack deliveries, usually for lack of room, so the history must be read further. */
   #overflowed = false;
   /** Deletions that were delivered early, ahead of the messages that precede them. An `id` of null deletes all of those. */
   #earlyDeletions: ListedDeletion[] = [];
@@ -43,6 +44,12 @@ export class CatchUp {
   /** The subscription's iterators are full. Later messages are read from the history once the application has read enough. */
   fallBehind(): void {
     if (this.#deferred === undefined) void this.#readHistory(this.#reader.resumeAfter);
+  }
+
+  /** Reads at least one more page, because the client's reader may have begun after the last one. */
+  readFurther(): void {
+    this.#overflowed = true;
+    this.fallBehind();
   }
 
   deliver(message: WireMessage): void {
@@ -147,7 +154,7 @@ export class CatchUp {
     }
     for (const deletion of deletions) this.#applyDeletion(deletion);
     // the subscription uses the versions to skip edits that it already has
-    for (const edit of page.edited ?? []) this.#subscription.deliver(edit);
+    for (const edit of page.edited ?? []) this.#deliverUnlessDeleted(edit);
     // the reason `unknown` makes the reader remove the lost logs, which the page's position no longer names
     if (page.gap) this.#reader.onGap(page.position, 'unknown');
     else this.#reader.onPosition(page.position);
@@ -164,8 +171,12 @@ export class CatchUp {
     const accepted = forApplication(message, this.#reader.accept(message));
     if (accepted === undefined) return;
     if (message.delete) return this.#applyDeletion({ id: message.data as string | null, position: message.position });
+    this.#deliverUnlessDeleted(message, accepted);
+  }
+
+  #deliverUnlessDeleted(message: WireMessage, accepted = message): void {
     const isDeleted = ({ id, position }: ListedDeletion): boolean =>
-      (id === null || id === message.id) && covers(position, message.position);
+      isDeletedBy(id, message) && covers(position, message.position);
     if (!this.#earlyDeletions.some(isDeleted)) this.#subscription.deliver(accepted);
   }
 

@@ -58,12 +58,12 @@ import { loaderOf, TransportSelector } from './transports/transport-selector.js'
 
 /**
  * The events of a client, each with the value that its listeners receive. `T` is the type of the data in the user's own
- * channel.
+ * channel, and in those that the server has chosen.
  */
 export interface ClientEvents<T = unknown> {
-  /** A message has arrived in the user's own channel, `@<user>`. */
+  /** A message has arrived in the user's own channel, `@<user>`, or in one that the server has chosen. */
   message: WireMessage<T>;
-  /** A message in the user's own channel was edited. */
+  /** A message in one of those channels was edited. */
   edited: WireMessage<T>;
   /** The state of the connection has changed. If an error has closed the client, the state has it in `error`. */
   state: ClientState;
@@ -79,6 +79,12 @@ export interface ClientEvents<T = unknown> {
   unsent: Unsent;
   /** An error has occurred that does not close the client. Without a listener, it is logged with `console.warn`. */
   error: Error;
+}
+
+/** The events that a client emits only for the hooks. @internal */
+export interface HookEvents {
+  /** The server has added a channel, which the user reads from `after`. */
+  chosen: { readonly channel: string; readonly after: After };
 }
 
 const OWN_ID_BYTES = 12;
@@ -154,6 +160,10 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
           this.#channels.get(channel)?.onSubscribed({ channel, position, recovered });
           this.emit('subscribed', { channel, position, recovered });
           this.#settleReadyWaiters();
+        },
+        onChosen: (channel, after, formerStart) => {
+          if (formerStart) this.#channels.get(channel)?.keepStart(formerStart);
+          this.emit('chosen' as never, { channel, after } satisfies HookEvents['chosen'] as never);
         },
         onMembers: (channel, change) => {
           this.#channels.get(channel)?.onMembers(change, this.#core.readers.membersOf(channel)!.presence);
@@ -266,8 +276,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     checkOptions(options, ['after', 'last', 'presence', 'state']);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
-    // the user's own channel may already be read for the `message` listeners, whose position must not move
-    const isIndependent = this.#hasOwnPosition && channel[0] === '@';
+    // the channel may already be read for the `message` listeners, whose position must not move
+    const isIndependent = (this.#hasOwnPosition && channel[0] === '@') || this.#core.readers.chosen.has(channel);
     if (!shared) {
       const start = isIndependent ? undefined : after;
       this.#runtime.run((now) => this.#core.subscribe(channel, start, membersFor(options.presence, now)));
@@ -325,7 +335,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   ): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       checkOptions(options, PUBLISH_OPTIONS);
-      const item = itemOf(channel, data, options);
+      const item = itemOf(channel, data, options, this.#core.sender.messageSize);
       let { ownId } = options as OwnPublishOptions;
       if (options.echo === false) {
         ownId ??= this.#runtime.ports.random.name(OWN_ID_BYTES);
@@ -348,7 +358,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     channel: C,
     options: HistoryOptions = {},
   ): Promise<History<ReceivedData<C, D>>> {
-    checkOptions(options, ['after', 'before', 'limit']);
+    checkOptions(options, ['after', 'before', 'limit', 'writer']);
     checkChannel(channel);
     return this.#query({ type: 'history', channel, ...options });
   }
@@ -404,12 +414,12 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   #deliver(channel: string, message: WireMessage): void {
     const shared = this.#channels.get(channel);
-    const isOwn = this.#core.readers.get(channel)?.isOwn;
+    const isOwn = this.#core.readers.get(channel)?.isOwn || this.#core.readers.chosen.has(channel);
     if (isOwn && !message.delete && this.#isForApplication(message)) this.#emitOwn(message as WireMessage<T>, shared);
     shared?.deliver(message);
   }
 
-  /** Passes a message of the user's own channel to the client's listeners, or buffers it for the first one. */
+  /** Passes a message of the user's own or a chosen channel to the client's listeners, or buffers it for the first one. */
   #emitOwn(message: WireMessage<T>, shared: SharedChannel | undefined): void {
     if (message.replaces) {
       const edit = { ...message, id: message.replaces };
@@ -437,7 +447,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const shared = this.#channels.get(gap.channel);
     shared?.onGap(gap, before);
     const hasGapListener = this.emit('gap', gap);
-    // a channel without subscriptions is the user's own
+    // a channel without subscriptions is the user's own, or a chosen one
     if (!hasGapListener && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
   }
 

@@ -1,5 +1,5 @@
 /**
- * Makes a worker's calls over HTTP. It chooses the node, and retries without the newer fields if a node of 1.0.0-rc.3
+ * Makes a worker's calls over HTTP. It chooses the node, and retries without the newer fields if an older node
  * rejects them.
  */
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
@@ -46,12 +46,14 @@ export class HttpGroupLink implements GroupLink {
     return runtime.handlerScope;
   }
 
-  async put(settings: { whenFull?: WhenFull }): Promise<GroupDefinition> {
+  async put(settings: { whenFull?: WhenFull | undefined; lookback?: number | undefined }): Promise<GroupDefinition> {
     runtime ??= await import('./worker-runtime.js');
     return this.#call<GroupDefinition>('', settings).catch((error: HalodError) => {
-      if (!isUnknownField(error, 'whenFull')) throw error;
-      if (settings.whenFull === 'drop') return this.#call('', { ...settings, whenFull: undefined });
-      throw new HalodError('not-upgraded', 'a node runs a release without whenFull; upgrade it');
+      const name = ['whenFull', 'attempts', 'backoff', 'lookback'].find((field) => isUnknownField(error, field));
+      if (name === undefined) throw error;
+      const canOmit = name === 'whenFull' ? settings.whenFull === 'drop' : name === 'lookback' && settings.lookback;
+      if (canOmit) return this.put({ ...settings, [name]: undefined });
+      throw new HalodError('not-upgraded', `a node runs a release without ${name}; upgrade it`);
     });
   }
 

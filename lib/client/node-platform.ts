@@ -11,8 +11,8 @@ const CLOSE_TIMEOUT_MS = 1_000;
 export const NODE: Platform = {
   ...WEB,
   async loadSocket(given) {
-    // in a bundled app the package may be missing, unable to load, or replaced by its stub for browsers
-    const ws = await import('ws').catch(() => undefined);
+    // package.json maps the name. A page cannot load it, and a bundle for browsers has a stub in its place.
+    const ws = await import('#ws').catch(() => undefined);
     if (ws?.WebSocket === undefined) return WEB.loadSocket(given);
     const options = {
       headers: headersOf(given),

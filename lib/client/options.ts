@@ -214,12 +214,12 @@ const NODE_URL =
   /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
 
 /** Converts a message for the core. The node checks which options go together. @throws HalodError if it is not valid */
-export function itemOf(channel: string, data: unknown, options: PublishOptions): PublishItem {
+export function itemOf(channel: string, data: unknown, options: PublishOptions, messageSize: number): PublishItem {
   const { id, key, replaces, ifAbsent } = options;
   checkChannel(channel);
   if (id !== undefined) checkId(id);
   if (key !== undefined) checkKey(key);
-  const item = { channel, data: encodeData(data), id, kind: kindOf(options) } as PublishItem;
+  const item = { channel, data: encodeData(data, messageSize), id, kind: kindOf(options) } as PublishItem;
   const hasKeyFields = key || replaces !== undefined || ifAbsent || options.while;
   return hasKeyFields ? { ...item, key, replaces, ifAbsent, while: options.while } : item;
 }
@@ -255,7 +255,8 @@ function checkUrl(text: string): string {
     const portPart = port === '' || port === defaultPort ? '' : `:${port}`;
     return `http${secure}://${host}${portPart}`.toLowerCase() + path!.replace(/\/+$/, '');
   }
-  throw new HalodError('bad-request', `${JSON.stringify(text)} is not the http or https address of a node`);
+  const hint = url.startsWith('undefined/') ? '; a path works only in a browser, not in server rendering' : '';
+  throw new HalodError('bad-request', `${JSON.stringify(text)} is not the http or https address of a node${hint}`);
 }
 
 /** Rejects invalid headers early, because the client would otherwise try to connect forever. @throws HalodError `bad-request` */

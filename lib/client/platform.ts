@@ -4,6 +4,7 @@ import { type HeaderOptions, headersOf, type TransportName } from './transports/
 
 /** The part of a WebSocket that the client uses. */
 export interface PlatformSocket {
+  readonly readyState?: number;
   onopen: (() => void) | null;
   onmessage: ((event: { data: unknown }) => void) | null;
   onclose: ((event: { code: number; reason: string }) => void) | null;

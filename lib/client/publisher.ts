@@ -38,7 +38,7 @@ import { WriterCalls } from './writer-calls.js';
 export interface OutgoingMessage extends PublishOptions {
   /** The channel to publish to. */
   readonly channel: string;
-  /** A JSON value or bytes, of up to 64 KiB. */
+  /** A JSON value or bytes, of up to the nodes' `messageSize`, which is 64 KiB by default. */
   readonly data: unknown;
   /** The user whom readers see as the sender. It needs the API key. Like messages with an `id`, these are sent one at a time. */
   readonly as?: string | undefined;
@@ -153,10 +153,14 @@ export class Publisher {
     message: Addressed<OutgoingMessage, C, End, Key>,
     done: (outcome: PublishOutcome) => void,
   ): void {
+    this.#send(message, done, this.#core.sender.messageSize);
+  }
+
+  #send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void, messageSize: number): void {
     // a typo in a field about keys, such as `ifabsent`, throws; any other only warns
     checkKeyOptions(message, FIELD_NAMES);
     checkOptions(message, FIELD_NAMES);
-    let item = itemOf(message.channel, message.data, message);
+    let item = itemOf(message.channel, message.data, message, messageSize);
     // nodes track sequence numbers for each user, so a message on behalf of a user is deduplicated by an id instead
     if (message.as !== undefined)
       item = { ...item, as: message.as, id: item.id ?? this.#runtime.ports.random.name(ID_BYTES) };
@@ -183,11 +187,11 @@ export class Publisher {
       await this.#writerCalls.call(method, channel, this.#urls.concat(this.ownerOf(channel) ?? []));
     };
     return {
-      append: (data) => {
+      append: (data, bytesMax = this.#core.sender.messageSize) => {
         // uses `send` instead of `publish`, because an invalid chunk has to throw before the next one is sent
         let done!: (outcome: PublishOutcome) => void;
         const answered = new Promise<PublishOutcome>((resolve) => (done = resolve));
-        this.send({ channel, data, as }, done);
+        this.#send({ channel, data, as }, done, bytesMax);
         return answered.then((outcome) => {
           if ('error' in outcome) throw new HalodError(outcome.error.code, outcome.error.message);
         });

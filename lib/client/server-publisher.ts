@@ -2,7 +2,13 @@
 
 import { Consumer } from '../reader/consumer.js';
 import type { ReceivedFrom } from '../wire/channel-types.js';
-import { type ConsumeOptions, GROUP_PREFIX, type GroupChannels, type WorkHandler } from '../wire/client/groups.js';
+import {
+  type ConsumeOptions,
+  GROUP_PREFIX,
+  type GroupChannels,
+  type MessageOnlyHandler,
+  type WorkHandler,
+} from '../wire/client/groups.js';
 import { HttpGroupLink } from './http-group-link.js';
 import { NODE } from './node-platform.js';
 import { checkUrls, type PublisherOptions } from './options.js';
@@ -44,7 +50,7 @@ export class ServerPublisher extends Publisher {
   consume<D = unknown, const R extends GroupChannels = GroupChannels>(
     name: string,
     reads: R,
-    handler: WorkHandler<ReceivedFrom<R, D>>,
+    handler: WorkHandler<ReceivedFrom<R, D>> | MessageOnlyHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
     const link = new HttpGroupLink(name, this.#urls, () => this.ownerOf(GROUP_PREFIX + name), this.#headers);

@@ -101,6 +101,12 @@ export class SharedChannel implements SubscriptionParent {
 
   // calls from the client
 
+  /** The reader begins elsewhere after all, so the subscriptions that relied on it catch up from `start` by themselves. */
+  keepStart(start: After): void {
+    for (const [subscription, catchUp] of this.#subscriptions)
+      this.#subscriptions.set(subscription, catchUp ?? new CatchUp(subscription, this.#calls, start));
+  }
+
   deliver(message: WireMessage): void {
     this.#state?.onMessage(message);
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).deliver(message);
@@ -112,6 +118,8 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   onSubscribed(event: Subscribed): void {
+    if (!this.#lastSubscribed && this.#calls.core.readers.chosen.has(this.channel))
+      for (const catchUp of this.#subscriptions.values()) catchUp?.readFurther();
     this.#lastSubscribed = event;
     if (this.#subscriptionsWithState.length > 0) this.#loadState();
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onSubscribed(event);

@@ -44,6 +44,9 @@ export function completeOptions(
   }
   // `acks` must not exceed `copies`, so lower its default if there are fewer copies
   if (given.acks === undefined) complete['acks'] = Math.min(DEFAULTS.acks, complete['copies'] as number);
+  // a channel keeps as many of the largest messages as it does by default
+  if (given.historyBytes === undefined)
+    complete['historyBytes'] = (DEFAULTS.historyBytes / DEFAULTS.messageSize) * (complete['messageSize'] as number);
   if (complete['advertise'] !== '') complete['advertise'] = readAdvertise(complete['advertise'] as string);
   const options = complete as unknown as NodeOptions;
   checkCombinations(options, appIdentifiesClients);
@@ -111,6 +114,7 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   checkEvents(options);
   checkTls(options);
   checkHttpUrl(options, 'authUrl');
+  if (options.authSubscriptions && options.authUrl === '') throw optionError('authSubscriptions', 'needs --auth-url');
   checkHttpUrl(options, 'publishUrl');
   checkExposure(options, appIdentifiesClients);
 }

@@ -1,8 +1,13 @@
-/** Limits on how fast a node accepts clients, and on what a single user, a single IP address or all slow clients may use. */
+/** Limits on the size of messages, on how fast a node accepts clients, and on what a single user, a single IP address or all slow clients may use. */
 import { LIMITS } from '../base/limits.js';
 import { integer, MiB, option } from './kinds.js';
 
 export const LIMIT_OPTIONS = [
+  option('messageSize', {
+    kind: { type: 'bytes', min: LIMITS.dataBytesMax, max: LIMITS.largeDataBytesMax },
+    default: LIMITS.dataBytesMax,
+    help: 'largest data of one message, up to 1MB; the default of --history-bytes is 16 times this; set it on all nodes',
+  }),
   option('connectRate', {
     kind: integer(1, 100_000),
     default: 6_000,

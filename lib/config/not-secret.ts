@@ -1,5 +1,5 @@
 /** Recognizes files that are mistaken for secrets. Each line would become a secret, including those that anyone knows. */
-import { OptionError } from './options.js';
+import { OptionError } from './option-error.js';
 
 const USE_KEY_SET = 'to check tokens with a public key, use --token-jwks';
 

@@ -116,6 +116,11 @@ export interface NodeOptions {
   /** The location of this node, such as a data centre. Messages are stored in two zones where possible. */
   readonly zone: string;
   /**
+   * Labels the nodes that are started and replaced together, for example with a commit's hash. Once the new nodes are ready,
+   * the old ones may all be killed. On Railway, Fly.io, Render and Heroku, the default comes from the host.
+   */
+  readonly deployment: string;
+  /**
    * The secret with which nodes authenticate each other. Like the other secrets, it can be a list: the node accepts all
    * of them and uses the first, so that you can rotate a secret without downtime.
    */
@@ -132,6 +137,8 @@ export interface NodeOptions {
   readonly tokenIssuer: string;
   /** The URL at which your app says who clients are and what they may do. */
   readonly authUrl: string;
+  /** Whether `authUrl` is also asked which channels each user is subscribed to. Default: `false`. */
+  readonly authSubscriptions: boolean;
   /** The URL at which your app accepts, changes or refuses each message of a client. */
   readonly publishUrl: string;
   /** Maximum lifetime of a token, from issue to expiry. */
@@ -193,6 +200,8 @@ export interface NodeOptions {
   readonly addressByteRate: number;
   /** Proxies in these networks are trusted to report the address of a client. */
   readonly trustProxy: readonly string[];
+  /** The largest `data` that this node accepts in a message, up to 1,000,000 bytes. `historyBytes` defaults to 16 times this. */
+  readonly messageSize: number;
   /** Memory for data that clients have not read yet, or not finished sending. */
   readonly clientMemory: number;
   /** Channels that one connection may read besides its user's own. */
@@ -224,8 +233,12 @@ export interface NodeOptions {
 export type SecretOption = 'clusterSecret' | 'apiKey' | 'tokenSecret' | 'eventsSecret';
 
 /** A complete set of a node's options, as `CreateNodeOptions` describes them. A single secret need not be in a list. */
-export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync'> &
+export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync' | 'deployment' | 'messageSize'> &
   Partial<Pick<NodeOptions, 'fsync'>> & {
+    readonly [K in keyof Pick<NodeOptions, 'deployment'>]?: string | undefined;
+  } & {
+    readonly [K in keyof Pick<NodeOptions, 'messageSize'>]?: number | string | undefined;
+  } & {
     readonly [K in keyof Pick<NodeOptions, SecretOption>]: string | readonly string[];
   };
 
@@ -318,6 +331,12 @@ const CLUSTER_OPTIONS = [
     kind: text(LIMITS.zoneBytesMax),
     default: '',
     help: "this node's rack or availability zone; copies of a message go to different zones",
+  }),
+  option('deployment', {
+    placeholder: 'NAME',
+    kind: text(1_024),
+    default: '',
+    help: 'labels the nodes that are replaced together; during a deploy, old and new nodes each have a copy of every message',
   }),
   option('preset', {
     placeholder: 'NAME',
@@ -451,18 +470,4 @@ export function environmentName(optionName: string): string {
   return `HALOD_${optionName.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** The error with which `createNode` rejects if an option is not valid. */
-export class OptionError extends Error {
-  /** The name of the class. */
-  override readonly name = 'OptionError';
-  /** The code, which is the same for all options. */
-  readonly code = 'bad-option';
-  /** The option, as you have spelled it: a field of `createNode`, `--port`, `HALOD_PORT` or `port in halod.json`. */
-  readonly option: string;
-
-  /** @internal */
-  constructor(option: string, message: string) {
-    super(message);
-    this.option = option;
-  }
-}
+export { OptionError } from './option-error.js';

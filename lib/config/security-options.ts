@@ -54,6 +54,11 @@ export const SECURITY_OPTIONS = [
     default: '',
     help: 'URL at which your app authenticates clients by their cookies, and authorizes them',
   }),
+  option('authSubscriptions', {
+    kind: flag,
+    default: false,
+    help: 'also ask --auth-url which channels each user is subscribed to',
+  }),
   option('publishUrl', {
     placeholder: 'URL',
     kind: text(2 * KiB),

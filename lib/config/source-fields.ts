@@ -1,6 +1,7 @@
 /** Reads the data and the fields of a source's entry, which fill the `{field}` placeholders in its option `channel`. */
 import { isUtf8 } from 'node:buffer';
 import { HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
 import { parseData, replaceTokens } from '../wire/json.js';
 import { checkSize } from '../wire/payload.js';
 import type { SourceEntry } from './source.js';
@@ -47,10 +48,10 @@ export function hasField(entry: Pick<SourceEntry, 'json' | 'fields'>, name: stri
 }
 
 /** @throws Error that says why the data cannot be published */
-export function readJson(given: string | Uint8Array): string {
+export function readJson(given: string | Uint8Array, messageSize: number = LIMITS.largeDataBytesMax): string {
   if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw new Error('json must be a string or bytes');
   if (given instanceof Unreadable) throw new Error(given.why);
-  checkSize(given);
+  checkSize(given, 'data', messageSize);
   if (typeof given !== 'string' && !isUtf8(given)) throw new Error('it has bytes that are not UTF-8');
   try {
     return parseData(typeof given === 'string' ? given : UTF_8.decode(given));

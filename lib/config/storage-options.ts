@@ -4,7 +4,16 @@ import type { ChannelPatterns, NodeOptions } from './options.js';
 import { formatBytes, formatDuration } from './values.js';
 
 export const RETENTION_KEYS = ['history', 'historyBytes', 'historyAgeMs', 'channels'] as const;
-const STORAGE_KEYS = ['copies', 'acks', 'whenShort', ...RETENTION_KEYS, 'keys', 'historyMemory', 'fsync'] as const;
+const STORAGE_KEYS = [
+  'copies',
+  'acks',
+  'whenShort',
+  ...RETENTION_KEYS,
+  'keys',
+  'historyMemory',
+  'fsync',
+  'messageSize',
+] as const;
 
 export type StorageOptions = Pick<NodeOptions, (typeof STORAGE_KEYS)[number]>;
 

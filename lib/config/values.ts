@@ -6,7 +6,7 @@
 import { LIMITS } from '../base/limits.js';
 import type { OptionKind, OptionSpec } from './kinds.js';
 import { checkIsSecret } from './not-secret.js';
-import { OptionError } from './options.js';
+import { OptionError } from './option-error.js';
 
 /** The factor of each unit, by its spellings, which `|` separates. The empty spelling is for a number without a unit. */
 function unitsOf(factors: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
@@ -148,7 +148,7 @@ function describeKind(kind: OptionKind): string {
 }
 
 export function formatBytes(bytes: number): string {
-  return inLargestUnit(bytes, { GiB: 1_024 ** 3, MiB: 1_024 ** 2, KiB: 1_024 }) ?? `${bytes}B`;
+  return inLargestUnit(bytes, { GiB: 1_024 ** 3, MiB: 1_024 ** 2, MB: 1_000_000, KiB: 1_024 }) ?? `${bytes}B`;
 }
 
 export function formatDuration(ms: number): string {

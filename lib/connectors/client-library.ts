@@ -1,14 +1,18 @@
-/** Loads the client library of a source. These are optional peer dependencies, which the user has to install. */
+/** Errors about the client libraries of sources. These are optional peer dependencies, which the user has to install. */
 import { OptionError } from '../config/options.js';
 
-/** `wanted`: the package and its versions, as `npm install` takes them. @throws OptionError if it is not installed */
-export async function loadLibrary<T>(queue: string, wanted: string, load: () => Promise<T>): Promise<T> {
-  try {
-    return await load();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error;
+/**
+ * A handler for the failure of an `import()`. A bundler fails on a package that is not installed, unless the import has the
+ * comment `webpackIgnore` (webpack, Turbopack) and is directly followed by `.catch` (esbuild).
+ * `wanted`: the package and its versions, as `npm install` takes them.
+ */
+export function explainMissing(queue: string, wanted: string): (error: unknown) => never {
+  return (error) => {
+    const { code, message } = error as NodeJS.ErrnoException;
+    // Vite replaces a missing package with a module that throws
+    if (code !== 'ERR_MODULE_NOT_FOUND' && !/^Could not resolve /.test(message)) throw error;
     throw libraryError(queue, wanted, 'needs a package that is not installed');
-  }
+  };
 }
 
 export function libraryError(queue: string, wanted: string, problem: string): OptionError {

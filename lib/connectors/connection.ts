@@ -7,6 +7,7 @@ import type { QueueAddress, SourceUrl } from '../config/source-url.js';
 export interface QueueSettings {
   readonly url: SourceUrl;
   readonly channel: string;
+  readonly messageSize: number;
   warn(text: string): void;
 }
 

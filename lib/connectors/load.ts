@@ -5,9 +5,10 @@ import { parseSourceUrl } from '../config/source-url.js';
 /** Loads only the connector that the options name. @throws OptionError if its client library is missing */
 export async function loadReader(
   options: Extract<SourceOptions, { url: string }>,
+  messageSize: number,
   warn: (text: string) => void,
 ): Promise<Source['read']> {
-  const settings = { url: parseSourceUrl(options.url), channel: options.channel, warn };
+  const settings = { url: parseSourceUrl(options.url), channel: options.channel, messageSize, warn };
   if ('table' in options) return (await import('./postgres/postgres.js')).outboxReader(options.table, settings);
   if ('stream' in options) return (await import('./redis/redis.js')).streamReader(options.stream, settings);
   return (await import('./kafka/kafka.js')).topicReader(options.topic, settings);

@@ -28,6 +28,10 @@ export function setApiKey(key: string): void {
   sessionStorage.setItem(STORAGE_KEY, key);
 }
 
+export function removeApiKey(): void {
+  sessionStorage.removeItem(STORAGE_KEY);
+}
+
 /** Leaves out the parameters that are ''. */
 export function withQuery(path: string, query: Readonly<Record<string, string>>): string {
   const given = Object.entries(query).filter(([, value]) => value !== '');

@@ -17,7 +17,7 @@ export const openGroups: OpenView = () => async () => {
     setAside > 0 ? link(addressOf('channel', { name: `#failed:${name}` }), formatNumber(setAside)) : '0',
   ]);
   return () => {
-    const titles = ['group', 'reads', 'node', ...numeric('lag', 'leased', 'set aside')];
+    const titles = ['group', 'reads', 'node', ...numeric('lag', 'leased', 'failed so far')];
     show('groups', table(titles, rows, 'There are no groups of workers.'));
     show('notice');
   };

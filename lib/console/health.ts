@@ -1,6 +1,6 @@
 /** Says whether a cluster is healthy and, if not, what its operator should do. */
 import type { ClusterInfo } from '../core/cluster/cluster-info.js';
-import type { SourceStatus } from '../node/sources/status.js';
+import type { SourceStatus } from '../node/services/sources/status.js';
 import { countOf, isLive } from './cluster.js';
 
 export interface HealthNote {

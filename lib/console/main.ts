@@ -1,8 +1,8 @@
 /** The web console of a node: chooses the view by the address, and refreshes it and the cluster's health. It only uses public calls. */
 
 import type { ClusterInfo } from '../core/cluster/cluster-info.js';
-import type { SourceStatus } from '../node/sources/status.js';
-import { apiKey, ForeignResponse, get, NODE_URL, RefusedCall, setApiKey } from './api.js';
+import type { SourceStatus } from '../node/services/sources/status.js';
+import { apiKey, ForeignResponse, get, NODE_URL, RefusedCall, removeApiKey, setApiKey } from './api.js';
 import { openChannel, openChannels } from './channels.js';
 import { openGroups } from './groups.js';
 import { type HealthNote, healthOf } from './health.js';
@@ -68,6 +68,7 @@ async function readCluster(signal: AbortSignal): Promise<ClusterState | 'needs-k
   if (signal.aborted) return undefined;
   const needsKey = cluster instanceof RefusedCall && (cluster.status === 401 || cluster.status === 403);
   byId('key').hidden = !needsKey;
+  byId('change-key').hidden = needsKey || apiKey() === null;
   byId('view').hidden = needsKey;
   document.body.classList.toggle('stale', cluster instanceof Error);
   if (cluster instanceof Error) {
@@ -107,6 +108,10 @@ byId('key').addEventListener('submit', (event) => {
   const input = byId<HTMLInputElement>('key-value');
   setApiKey(input.value.trim());
   input.value = '';
+  openView();
+});
+byId('change-key').addEventListener('click', () => {
+  removeApiKey();
   openView();
 });
 await adaptToProxyLogin();

@@ -2,7 +2,7 @@
 
 import { formatAge } from '../base/units.js';
 import type { ClusterInfo } from '../core/cluster/cluster-info.js';
-import type { SourceStatus } from '../node/sources/status.js';
+import type { SourceStatus } from '../node/services/sources/status.js';
 import type { ClusterWide, UserIncident } from '../wire/client/inspection.js';
 import { withQuery } from './api.js';
 import { byId, type Content, element, link, show, table } from './text.js';
@@ -56,7 +56,7 @@ export function incidentTable(
 ): HTMLElement {
   const rows = incidents.map(({ time, user, type, action, count, channel, code, message }) => [
     element('span.quiet.short', ago(time)),
-    userLink(user, channel),
+    user === '' ? element('span.quiet', 'backend or anonymous') : userLink(user, channel),
     element(
       `span.short.${code === 'closed' ? 'quiet' : 'warn'}`,
       action ? `${action} refused` : type,

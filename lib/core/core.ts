@@ -25,7 +25,15 @@ import type { ChannelLocation, ClusterInfo } from './cluster/cluster-info.js';
 import type { Home } from './cluster/directory.js';
 import { type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
 import type { HistoryQueries } from './delivery/history/history-queries.js';
-import type { Acknowledgement, BatchRenewal, GroupStatus, WorkBatch, WorkerTerms } from './features/groups/calls.js';
+import type {
+  Acknowledgement,
+  BatchRenewal,
+  GroupChange,
+  GroupStatus,
+  WorkBatch,
+  WorkerTerms,
+} from './features/groups/calls.js';
+import type { RetriedPage } from './features/groups/dead-letter-retry.js';
 import type { GroupSettings } from './features/groups/storage.js';
 import type { PatternStatePage } from './features/patterns/questions.js';
 import type { PatternPage, PatternQuery } from './features/patterns/reads.js';
@@ -35,7 +43,6 @@ import type { CoreCallbacks } from './host/base-parts.js';
 import type { CoreOptions } from './host/options.js';
 import type { NodePorts, NodeState } from './host/ports.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './log/append.js';
-import { lostUpTo } from './log/journal/damage.js';
 import type { JournalDamage, Restored } from './log/ports.js';
 import { LONE_WITH_DISK_MS } from './log/storage/lone-period.js';
 import { Parts } from './parts.js';
@@ -65,7 +72,7 @@ export class Core {
   readonly balance: Parts['balance'];
   readonly permissions: Parts['permissions'];
   /** Lets the host save revocations, and restore them before `start`. New ones go through `revoke`. */
-  readonly revocations: Pick<Revocations, 'all' | 'merge' | 'lockedOutUntil'>;
+  readonly revocations: Pick<Revocations, 'isKicked' | 'refreshedAt' | 'all' | 'merge' | 'lockedOutUntil'>;
   readonly #ports: NodePorts;
   readonly #parts: Parts;
   readonly #inbox: PeerInbox;
@@ -154,6 +161,7 @@ export class Core {
     // history from disk shows that the cluster began before this process, at an unknown time (0)
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     this.#parts.patterns.onRestored();
+    if (hadPeers) this.#parts.repairs.onRestart();
     return restored;
   }
 
@@ -189,6 +197,14 @@ export class Core {
     this.#afterInput(now);
   }
 
+  /** Declares failed nodes gone for good. @throws HalodError if any of them is unknown or live */
+  forget(ids: readonly NodeId[], now: number): void {
+    this.slices.setTime(now);
+    this.#parts.deploys.forget(ids, now);
+    this.membership.adoptTableNow(now);
+    this.#afterInput(now);
+  }
+
   /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
   stop(): void {
     this.#isStopped = true;
@@ -212,8 +228,10 @@ export class Core {
     for (let pass = 0; pass < 3 && this.channels.needsFlush(now); pass++) this.channels.flush(now);
     this.#parts.queries.onDelivered(now);
     this.#parts.patterns.scans.flush(now);
+    this.#parts.repairs.flush(now);
+    this.#parts.notes.flush();
     if (this.#ownershipChanged) this.#onOwnershipChange(now);
-    this.#parts.feeds.checkForLoss(lostUpTo(this.channels.store), now);
+    this.#parts.feeds.checkForLoss(this.channels.store.faults.lostUpTo, now);
     this.#parts.peerReaders.flush();
     this.#flushRequested = false;
     // first the frames on which commits on other nodes depend, then messages to clients, then answers to publishers
@@ -246,6 +264,7 @@ export class Core {
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.groupHolds.spread.onLinkUp(peer);
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
+    this.#parts.deploys.onLinkUp(peer);
     this.membership.onLinkUp(peer, generation, now, dialled);
     this.channels.onPeerGreeted(peer);
     this.#afterInput(now);
@@ -256,6 +275,7 @@ export class Core {
     this.#parts.network.onLinkDown(peer, why);
     this.channels.onPeerDown(peer, now);
     this.#inbox.onPeerEvent(peer, 'link-down', now);
+    this.#parts.deploys.onLinkDown(peer, why);
     this.membership.onLinkDown(peer, why, now);
     this.#afterInput(now);
   }
@@ -324,6 +344,10 @@ export class Core {
     this.#requestFlush();
   }
 
+  wireOf(peer: NodeId): number | undefined {
+    return this.#parts.network.wireOf(peer);
+  }
+
   /** Whether the cluster keeps up with this node's publishes. If not, further ones should wait. */
   hasRoomForPublishes(now: number): boolean {
     return this.#isStopped || this.#parts.publishRouter.hasRoom(now);
@@ -340,6 +364,8 @@ export class Core {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
     if (this.channels.lease.isLost(now)) return request.done(SLOT_MOVED);
+    const refused = this.#ports.admitLarge?.(request);
+    if (refused) return request.done(refused);
     this.channels.append({ ...request, entry: newEntry(request) }, now);
     this.#requestFlush();
   }
@@ -380,7 +406,7 @@ export class Core {
   }
 
   /** `GroupCalls` describes this call and the other calls about groups. */
-  putGroup(group: string, settings: GroupSettings, answer: ResultCallback<GroupSettings>, now: number): void {
+  putGroup(group: string, settings: GroupChange, answer: ResultCallback<GroupSettings>, now: number): void {
     this.#runAppCall(now, () => this.#parts.groupCalls.put(group, settings, answer));
   }
 
@@ -410,6 +436,10 @@ export class Core {
 
   groupStatus(group: string, answer: ResultCallback<GroupStatus>, now: number): void {
     this.#runAppCall(now, () => this.#parts.groupCalls.status(group, answer));
+  }
+
+  retryDeadLetters(group: string, cursor: string, answer: ResultCallback<RetriedPage>, now: number): void {
+    this.#runAppCall(now, () => this.#parts.groupCalls.retry(group, cursor, answer));
   }
 
   groupNames(answer: ResultCallback<string[]>, now: number): void {
@@ -512,6 +542,7 @@ export class Core {
 
   #onViewChange(now: number): void {
     this.#viewChanged = false;
+    this.#parts.deploys.onViewChange(now);
     if (!this.membership.isTableOutdated) {
       if (this.#haveJoinersChanged()) this.#adoptTable(now);
       else this.placement.planNext();
@@ -551,11 +582,14 @@ export class Core {
     for (const id of gone) this.#inbox.onPeerEvent(id, 'gone', now);
     this.#liveMembers = members.map((m) => m.id);
     this.#saveMembersForRestart(this.#parts.lifecycle.state);
+    this.#parts.deploys.onTable(now);
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
     this.#tableChanged = true;
     this.#parts.feeds.onTable();
     this.#parts.publishRouter.onTable(now);
+    this.#parts.repairs.onTable();
+    this.#parts.notes.onTable();
     this.#parts.patterns.onTable();
     this.#parts.groups.dropOutdated();
     this.#parts.sessionMoves.rescan();

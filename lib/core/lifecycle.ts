@@ -9,10 +9,11 @@ import type { Sessions } from './clients/session/sessions.js';
 import { expectsNoOthers, leavingMembers, type SavedMembership } from './cluster/membership/memory.js';
 import { isLive, type Member } from './cluster/membership/types.js';
 import type { DeliveryParts } from './delivery/parts.js';
+import type { Deploys } from './deploys.js';
 import type { GroupCalls } from './features/groups/calls.js';
-import type { Patterns } from './features/patterns/patterns.js';
 import type { ChannelPresence } from './features/presence/presence.js';
 import type { DrainProgress, NodeState } from './host/ports.js';
+import type { Repairs } from './log/faults/repairs.js';
 import type { Handover, Unconfirmed } from './log/replication/handover.js';
 import { assert } from './runtime/errors.js';
 import type { Timer } from './runtime/timer-queue.js';
@@ -38,9 +39,10 @@ const STALLED_SHARE = 0.9;
 type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
 
 interface LifecycleParts extends DeliveryParts {
+  readonly deploys: Pick<Deploys, 'isReady'>;
   readonly groupCalls: GroupCalls;
   readonly handover: Handover;
-  readonly patterns: Pick<Patterns, 'repairs'>;
+  readonly repairs: Pick<Repairs, 'repairBeforeJoin'>;
   readonly presence: ChannelPresence;
   readonly sessions: Sessions;
   readonly sessionMoves: SessionMoves;
@@ -126,7 +128,7 @@ export class Lifecycle {
 
   /** Until a damaged journal is repaired, the failure of any other node gives all readers a gap, so this node is not ready. */
   #awaitsRepair(now: number): boolean {
-    if (!this.#parts.patterns.repairs.repairBeforeJoin(now)) return false;
+    if (!this.#parts.repairs.repairBeforeJoin(now)) return false;
     this.#repairDeadline ??= now + LIFECYCLE_TIMES.repairMs;
     return now < this.#repairDeadline;
   }
@@ -142,7 +144,7 @@ export class Lifecycle {
   #awaitAdoption(now: number): void {
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.joinStepMs);
     if (this.#others().some(isLive) && !this.#parts.core.isTableShared() && now < this.#adoptionDeadline) return;
-    this.#enter('serving');
+    if (this.#parts.deploys.isReady(now)) this.#enter('serving');
   }
 
   #continueDrain(now: number): void {
@@ -165,7 +167,7 @@ export class Lifecycle {
     // the next owners need to know who is present, or the app would get a second join event for each user
     const isReady = isCopied && areMovesDone && !awaitsBatches && !this.#parts.presence.isPreparingNextOwners;
     if (!isReady && now < this.#drainDeadline) return;
-    if (this.#awaitsPresenceEvents(now)) return;
+    if (this.#parts.ports.isAppBusy?.() || this.#awaitsPresenceEvents(now)) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
   }

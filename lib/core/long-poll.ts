@@ -147,7 +147,7 @@ export class LongPoll<M> implements SessionSink {
     const { core, now } = this.#ports;
     let unanswered = channels.length;
     for (const channel of channels) {
-      const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
+      const from = starts?.get(channel) ?? (isStartWord(after) ? after : (positions.positionOf(channel) ?? 'now'));
       const onResult: ResultCallback<HistoryResult> = (result) => {
         if (this.#isFinished) return;
         if (!result.ok) return this.finish(result.error);
@@ -193,7 +193,7 @@ export class LongPoll<M> implements SessionSink {
   }
 
   #waitForMessages(): void {
-    this.#isDue = this.#hasMessagesOrGaps;
+    this.#isDue ||= this.#hasMessagesOrGaps;
     if (!this.#isFinished) this.#ports.setTimer(this.#request.waitMs);
     this.#openSession(this);
   }
@@ -278,6 +278,7 @@ export class LongPoll<M> implements SessionSink {
         if (message.type === 'next') this.#finishSoon();
         return;
       case 'redirect':
+      case 'subscriptions':
       case 'unsubscribed':
       case 'message':
       case 'published':

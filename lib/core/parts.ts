@@ -37,6 +37,7 @@ import { LostLogs } from './delivery/history/lost-logs.js';
 import type { DeliveryParts } from './delivery/parts.js';
 import { HeavyKeyUsers } from './delivery/routing/heavy-key-users.js';
 import { PublishRouter } from './delivery/routing/publish-router.js';
+import { Deploys } from './deploys.js';
 import { GroupCalls } from './features/groups/calls.js';
 import { Groups } from './features/groups/groups.js';
 import { GroupHolds } from './features/groups/holds.js';
@@ -47,6 +48,8 @@ import type { CoreOptions } from './host/options.js';
 import type { NodePorts } from './host/ports.js';
 import { kindOfStart, Lifecycle } from './lifecycle.js';
 import { Channels } from './log/channels.js';
+import { Repairs } from './log/faults/repairs.js';
+import { SharedNotes } from './log/faults/shared-notes.js';
 import type { ClusterHealth } from './log/health.js';
 import type { ChannelsPorts } from './log/ports.js';
 import { Handover } from './log/replication/handover.js';
@@ -72,6 +75,8 @@ export class Parts implements DeliveryParts {
   readonly unreachableMembers: UnreachableMembers;
   readonly channels: Channels;
   readonly health: ClusterHealth;
+  readonly notes: SharedNotes;
+  readonly repairs: Repairs;
   readonly lostLogs: LostLogs;
   readonly localReads: LocalReads;
   readonly handover: Handover;
@@ -95,6 +100,7 @@ export class Parts implements DeliveryParts {
   readonly groupHolds: GroupHolds;
   readonly groupCalls: GroupCalls;
   readonly loneStart: LoneStart;
+  readonly deploys: Deploys;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
 
@@ -134,10 +140,12 @@ export class Parts implements DeliveryParts {
     );
     const { store, copies } = this.channels;
     this.health = this.channels.health;
+    this.notes = new SharedNotes(this, (peer, notes) => this.patterns.sendNotes(peer, notes));
+    this.repairs = new Repairs(this, this.notes);
     this.lostLogs = new LostLogs(this.channels, this.loneStart, this.clock);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
     this.queries = new HistoryQueries(this);
-    this.handover = new Handover(store, copies, this.slices, (now) => this.clock.at(now));
+    this.handover = new Handover(store, copies, this.channels.refill, this.slices, (now) => this.clock.at(now));
     this.feeds = new Feeds(this);
     this.peerReaders = new PeerReaders(this);
     this.earlyInterests = new EarlyInterests(this);
@@ -155,6 +163,7 @@ export class Parts implements DeliveryParts {
     this.groupHolds = new GroupHolds(this);
     this.groups = new Groups(this, this.patterns.reads);
     this.groupCalls = new GroupCalls(this, this.patterns);
+    this.deploys = new Deploys(this, isFirstNode);
     this.lifecycle = new Lifecycle(this, isFirstNode);
     this.reachability = new Reachability(this);
     // last, because it makes a copy of this object for its own parts
@@ -177,9 +186,7 @@ export class Parts implements DeliveryParts {
         this.channels.lease.checkStalls(now);
         return this.channels.lease.isWithdrawn;
       },
-      onSuspectedBy: (reporters) => {
-        if (this.options.channels.mayWithdraw) this.channels.lease.onSuspectedBy(reporters);
-      },
+      onSuspectedBy: (reporters) => this.channels.withdrawal.onSuspectedBy(reporters),
       random: ports.random,
       onViewChange: core.viewChanged,
       onSuperseded: (generation) => ports.onSuperseded(generation),
@@ -211,7 +218,8 @@ export class Parts implements DeliveryParts {
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       unreachableMembers: () => this.unreachableMembers.ids,
       isReplaced: (peer) => this.membership.isReplaced(peer),
-      repairs: () => this.patterns.repairs,
+      isGone: (peer) => this.membership.isGone(peer),
+      repairs: () => this.repairs,
       onWithdrawalEnded: (now) => this.membership.refuteAll(now),
       incarnation: () => this.membership.self.incarnation,
       onLeaseLost: () => this.publishRouter.expireAll(),

@@ -83,6 +83,10 @@ export class PeerInbox {
         return this.#parts.load.onReport(from, m.report);
       case 'fault':
         return this.#parts.network.onFault(now);
+      case 'copies-ask':
+      case 'copies-done':
+      case 'gone':
+        return this.#parts.deploys.onMessage(from, m, now);
       case 'time':
         return this.#parts.network.onTime(from, m, now);
       default:
@@ -101,6 +105,7 @@ export class PeerInbox {
     this.#parts.handover.onPeerReset(peer);
     this.#parts.groups.onPeerReset(peer);
     this.#parts.groupHolds.spread.onPeerReset(peer);
+    this.#parts.notes.sendAgain([peer]);
     this.#parts.patterns.onPeerEvent(peer, event);
     this.#parts.balance.onReport(peer, undefined); // discards the peer's last report
     this.#parts.presence.onPeerReset(peer, now);

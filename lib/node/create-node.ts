@@ -1,11 +1,12 @@
 /** Starts a node inside your own process, on its own port or below a path of your server. */
 
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { isMainThread } from 'node:worker_threads';
+import { TIMEOUTS } from '../base/timeouts.js';
 import { completeOptions, usesTokens } from '../config/complete.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { readEnvironment } from '../config/resolve.js';
 import { Core } from '../core/core.js';
-import { coreOptions } from './core-options.js';
 import {
   type AppServer,
   checkPath,
@@ -14,10 +15,13 @@ import {
   type Embedding,
   seedUrl,
   sharesPort,
-} from './embedding.js';
-import { hasTls, listensSoon } from './http/server-mount.js';
+} from './entrances/server/embedding.js';
+import { hasTls } from './entrances/server/intercept.js';
+import { listensSoon } from './entrances/server/server-mount.js';
+import { coreOptions } from './lifecycle/core-options.js';
+import { type ShutDown, shutDownOnSignals } from './lifecycle/shutdown/handle-signals.js';
 import { Node } from './node.js';
-import { optionNamesFor } from './warnings.js';
+import { optionNamesFor } from './process/warnings.js';
 
 /** The options of `createNode`. Most of them are also flags of `halod start`, and have the same defaults. */
 export interface CreateNodeOptions extends GivenOptions, Embedding {
@@ -26,15 +30,23 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
    * Default: `false`.
    */
   readonly env?: boolean;
+  /**
+   * If `true`, SIGTERM and SIGINT shut the node down. It hands over its data at once, while your requests, jobs and
+   * streams get 8 s to finish, or `drainTimeoutMs` if you set that. The process then exits, unless you have a handler of
+   * your own for the signal. Until then, `process.exit` returns, and takes effect later. Default: `false`.
+   */
+  readonly handleSignals?: boolean;
 }
 
 const CREATE_NODE_ONLY_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
   'env',
+  'handleSignals',
   'server',
   'path',
   'use',
   'authenticate',
   'authorize',
+  'subscriptions',
   'onPublish',
 ];
 
@@ -52,16 +64,25 @@ const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers
  * import { createNode } from 'halod';
  *
  * const server = createServer();
- * const node = await createNode({ server, path: '/halod' });
+ * const node = await createNode({ server, path: '/halod', handleSignals: true });
  * server.listen(3000);
  *
  * await node.publish('room:1', { text: 'Hello' });
- * process.once('SIGTERM', () => node.close().then(() => server.close()));
  * ```
  */
 export async function createNode(options: CreateNodeOptions = {}): Promise<Node> {
+  return createNodeWhen(options);
+}
+
+const SHARED_START_WAIT_MS = 3_000;
+
+/** Until its promise resolves, the node touches no file, port or signal. */
+type MayStart = (node: Node) => Promise<void>;
+
+/** Like `createNode`, with a start that can be put off, and that is awaited only briefly. @internal */
+export async function createNodeWhen(options: CreateNodeOptions, mayStart?: MayStart): Promise<Node> {
   try {
-    return await startNode(options);
+    return await startNode(options, mayStart);
   } catch (error) {
     addOptionNames(error);
     throw error;
@@ -72,8 +93,20 @@ function addOptionNames(error: unknown): void {
   if (error instanceof OptionError) error.message += optionNamesFor(error.message);
 }
 
-async function startNode(options: CreateNodeOptions): Promise<Node> {
-  const { env = false, server, path = DEFAULT_PATH, use, authenticate, authorize, onPublish, ...explicit } = options;
+async function startNode({ handleSignals = false, ...options }: CreateNodeOptions, mayStart?: MayStart): Promise<Node> {
+  if (typeof handleSignals !== 'boolean')
+    throw new OptionError('handleSignals', 'handleSignals: must be true or false');
+  const {
+    env = false,
+    server,
+    path = DEFAULT_PATH,
+    use,
+    authenticate,
+    authorize,
+    subscriptions,
+    onPublish,
+    ...explicit
+  } = options;
   const given = { ...(env ? await readEnvironment(process.env) : {}), ...explicit };
   const isMounted = server !== undefined;
   const complete = isMounted
@@ -83,32 +116,59 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
   const canIdentify = !isMounted || complete.insecure || usesTokens(complete) || complete.authUrl !== '';
   const identify = authenticate ?? (canIdentify ? undefined : () => null);
   checkOnPublish(onPublish, complete);
+  if (subscriptions && typeof subscriptions !== 'function')
+    throw new OptionError('subscriptions', 'subscriptions: must be a function');
   const embedding = {
     path,
     ...(server && { server }),
     ...(use && { use }),
     ...(identify && { authenticate: identify }),
     ...(authorize && { authorize }),
+    ...(subscriptions && { subscriptions }),
     ...(onPublish && { onPublish }),
   };
   const relaysByDefault = isMounted && complete.relay && given.relay === undefined;
   const usesCookies = authenticate !== undefined || complete.authUrl !== '';
   let awaitsStart = false;
+  let shutDown!: ShutDown;
   const node = new Node(
     complete,
     (nodeOptions, identity, url, ports) =>
       new Core(coreOptions(nodeOptions, identity, url, { sharesPort: sharesPort(embedding), isEmbedded: true }), ports),
     embedding,
-    { isApp: true, awaitsStart: () => awaitsStart, failover: relaysByDefault ? { usesCookies } : undefined },
+    {
+      isApp: true,
+      // `nuxt dev` starts a new thread while the old one closes
+      mayHavePredecessor: mayStart !== undefined && !isMainThread,
+      awaitsStart: () => awaitsStart,
+      failover: relaysByDefault ? { usesCookies } : undefined,
+      takeShutDown: (taken) => {
+        shutDown = taken;
+      },
+    },
   );
-  const started = node.start();
+  const workMs = given.drainTimeoutMs === undefined ? TIMEOUTS.workAfterSignalMs : complete.drainTimeoutMs;
+  let stopHandling: (() => void) | undefined;
+  const start = (): Promise<void> => {
+    if (handleSignals) stopHandling = shutDownOnSignals(node, shutDown, server, workMs);
+    return node.start();
+  };
+  const started = mayStart?.(node).then(start) ?? start();
   // a failure is handled below, and must not count as an unhandled rejection until then
-  started.catch(() => undefined);
+  started.catch(() => stopHandling?.());
   awaitsStart = server === undefined || (await listensSoon(server));
+  // the app's own start may depend on this call, and the rest of the cluster on that
+  if (awaitsStart && mayStart !== undefined)
+    awaitsStart = await Promise.race([
+      started.then(() => true),
+      setTimeout(SHARED_START_WAIT_MS, false, { ref: false }),
+    ]);
   if (awaitsStart) {
     await started;
   } else {
     started.catch(async (error: Error) => {
+      // a node that has stopped has emitted the event itself
+      if (node.state === 'left') return;
       addOptionNames(error);
       // the app needs a moment to add its listener
       await setImmediate();

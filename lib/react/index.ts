@@ -1,47 +1,30 @@
 /** `halod/react`: hooks for channels. Components that show the same channel share its subscription and its messages. */
 'use client';
 
-// imported by the package's name, so that the bundler chooses the entry for the platform
-import { connect } from 'halod/client';
-import {
-  createContext,
-  createElement,
-  type ReactNode,
-  useContext,
-  useEffect,
-  useMemo,
-  useRef,
-  useSyncExternalStore,
-} from 'react';
-import type {
-  ChannelPattern,
-  Client,
-  ClientOptions,
-  Message,
-  Presence,
-  PresenceState,
-  Subscription,
-} from '../client/index.js';
+// as a whole, because a missing name would fail before the provider can say that React is too old
+import * as React from 'react';
+import type { ChannelPattern, Client, Message, PresenceState } from '../client/index.js';
+import { listenToMessages } from '../views/messages.js';
+import { channelView, stateView, streamView } from '../views/requests.js';
+import type { ViewStatus } from '../views/status.js';
+import type { ViewStore } from '../views/view.js';
+import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
+import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
+import type { PatternStateView } from '../views/viewed-pattern-state.js';
+import { presenceJson, type SharedPresence, ViewedPresence } from '../views/viewed-presence.js';
+import type { StateView } from '../views/viewed-state.js';
+import type { StreamView, TextChannel } from '../views/viewed-stream.js';
 import type { ListedData, ReceivedData, ReceivedFrom, SentData } from '../wire/channel-types.js';
-import { subscribeWhenPossible, type ViewStatus } from './status.js';
-import type { View, ViewSource } from './view.js';
-import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
-import { ViewedChannels, type ViewRequest } from './viewed-channels.js';
-import { type PatternStateView, ViewedPatternState } from './viewed-pattern-state.js';
-import { ViewedPresence } from './viewed-presence.js';
-import { type StateView, ViewedState } from './viewed-state.js';
-import { type StreamView, ViewedStream } from './viewed-stream.js';
 
-const Context = createContext<ViewedChannels | undefined>(undefined);
+const Context = React.createContext<ViewedChannels | undefined>(undefined);
+
+/** An effect that lasts until the unmount. `<Activity>` ends ordinary effects earlier, when it hides a component. */
+const useUntilUnmount = Reflect.has(React, 'Activity') ? React.useInsertionEffect : React.useEffect;
 
 /** The props of `HalodProvider`. They include the options of `connect`, of which later changes are ignored. */
-export interface HalodProviderProps extends ClientOptions {
-  /** An existing client to use instead of `url`. The provider never closes it. */
-  readonly client?: Client | undefined;
-  /** The URL of a node, or a list of them. Default: `/halod` on the page's own site. */
-  readonly url?: string | readonly string[] | undefined;
+export interface HalodProviderProps extends ProviderOptions {
   /** The components that use the hooks. */
-  readonly children?: ReactNode;
+  readonly children?: React.ReactNode;
 }
 
 /**
@@ -57,11 +40,13 @@ export interface HalodProviderProps extends ClientOptions {
  * }
  * ```
  */
-export function HalodProvider({ client, url = '/halod', children, ...options }: HalodProviderProps): ReactNode {
+export function HalodProvider({ client, url = '/halod', children, ...options }: HalodProviderProps): React.ReactNode {
+  if (!React.useSyncExternalStore) throw new Error('halod/react needs React 18 or later');
   // biome-ignore lint/correctness/useExhaustiveDependencies: later changes of the options are ignored on purpose
-  const channels = useMemo(() => new ViewedChannels(client ?? (() => connect(url, options))), [client, String(url)]);
-  useEffect(() => channels.retain(), [channels]);
-  return createElement(Context.Provider, { value: channels }, children);
+  const channels = React.useMemo(() => new ViewedChannels({ client, url, ...options }), [client, String(url)]);
+  useUntilUnmount(() => channels.mount(), [channels]);
+  React.useEffect(() => channels.retain(), [channels]);
+  return React.createElement(Context.Provider, { value: channels }, children);
 }
 
 /**
@@ -104,8 +89,7 @@ export function useChannel<T = unknown, C extends string = string>(
 ): ChannelView<ListedData<C, T>, SentData<C, 'input', T>>;
 export function useChannel<T = unknown>(channel: string, options?: ViewOptions): ChannelView<T>;
 export function useChannel(channel: string | null, options: ViewOptions = {}): ChannelView {
-  const create = (source: ViewSource): ViewedChannel => new ViewedChannel(source, options);
-  return useView([channel, options.last, options.after], create);
+  return useView((channels) => channelView(channels, channel, options), [channel, options.last, options.after]);
 }
 
 /**
@@ -122,12 +106,8 @@ export function useChannel(channel: string | null, options: ViewOptions = {}): C
  * ```
  */
 export function useStream<C extends string>(channel: TextChannel<C> | null): StreamView {
-  return useView([channel, 'stream'], (source) => new ViewedStream(source));
+  return useView((channels) => streamView(channels, channel), channel);
 }
-
-/** For a channel with other data, the compiler shows this text in its error. */
-type TextChannel<C extends string> =
-  ReceivedData<C, string> extends string | Uint8Array ? C : 'a channel of strings or bytes';
 
 /**
  * Returns the newest value of each key of a channel, with functions to set and remove keys. `V` is the type of the
@@ -152,10 +132,7 @@ export function useChannelState<V = unknown, const P extends ChannelPattern = Ch
 ): PatternStateView<ReceivedFrom<P, V>>;
 export function useChannelState<V = unknown>(channel: string): StateView<V>;
 export function useChannelState(channel: string | ChannelPattern | null): ViewStatus {
-  const isPattern = typeof channel === 'object' && channel !== null;
-  const create = (source: ViewSource): View<ViewStatus> => new (isPattern ? ViewedPatternState : ViewedState)(source);
-  // `isPattern` keeps a pattern and a channel with the same text from sharing a view
-  return useView([isPattern ? channel.match : channel, isPattern], create);
+  return useView((channels) => stateView(channels, channel), channel);
 }
 
 /**
@@ -183,31 +160,15 @@ export function useMessages<T = unknown, const C extends string | ChannelPattern
 ): void;
 export function useMessages(channel: string | ChannelPattern | null, onMessage: (message: Message) => void): void {
   const channels = useChannels();
-  const latest = useRef(onMessage);
-  useEffect(() => {
+  const latest = React.useRef(onMessage);
+  React.useEffect(() => {
     latest.current = onMessage;
   });
   // biome-ignore lint/correctness/useExhaustiveDependencies: a pattern is a new object in each render
-  useEffect(() => {
-    if (channel === null) return;
-    let subscription: Subscription | undefined;
-    const subscribe = (): void => {
-      // the cast is safe because a pattern's subscription also has `on` and `close`
-      subscription = channels.client().subscribe(channel as string);
-      subscription.on('message', (message) => latest.current(message));
-    };
-    const stopTrying = subscribeWhenPossible(subscribe, ({ reason }) => console.warn('halod: %s', reason));
-    return () => {
-      stopTrying();
-      subscription?.close();
-    };
-  }, [channels, JSON.stringify(channel)]);
-}
-
-/** What `usePresence` returns. `S` is the type of each member's `state`. */
-export interface SharedPresence<S> extends Omit<Presence, 'members'>, Omit<ViewStatus, 'status'> {
-  /** The users, each with `info` and `state`. The list is empty while the channel is not being read. */
-  readonly members: readonly (Omit<Presence['members'][number], 'state'> & { readonly state?: S })[];
+  React.useEffect(
+    () => listenToMessages(channels, channel, (message) => latest.current(message)),
+    [channels, JSON.stringify(channel)],
+  );
 }
 
 /**
@@ -235,31 +196,29 @@ export function usePresence<S extends PresenceState | object = PresenceState>(
 ): SharedPresence<S>;
 export function usePresence<S>(channel: string | null, state?: S): SharedPresence<S> {
   const channels = useChannels();
-  const viewed = useMemo(() => new ViewedPresence(channels.client, channel), [channels, channel]);
-  const present = useSyncExternalStore(viewed.listen, viewed.snapshot, viewed.snapshot);
-  const json = JSON.stringify(state ?? {});
-  useEffect(() => viewed.show(JSON.parse(json)), [viewed, json]);
+  const viewed = React.useMemo(() => new ViewedPresence(channels.client, channel), [channels, channel]);
+  const present = React.useSyncExternalStore(viewed.listen, viewed.snapshot, viewed.initial);
+  const json = presenceJson(state);
+  React.useEffect(() => viewed.show(json), [viewed, json]);
   return present as SharedPresence<S>;
 }
 
 /** The component keeps its view, because the provider forgets it while `<Activity>` hides the component. */
-function useView<Shown>(request: ViewRequest, create: (source: ViewSource) => View<Shown>): Shown {
+function useView<Shown>(find: (channels: ViewedChannels) => ViewStore<Shown>, request: unknown): Shown {
   const channels = useChannels();
   // biome-ignore lint/correctness/useExhaustiveDependencies: both arguments are new objects in each render
-  const { listen, snapshot, initial } = useMemo(
-    () => channels.view(request, create),
-    [channels, JSON.stringify(request)],
-  );
-  return useSyncExternalStore(listen, snapshot, initial);
+  const { listen, snapshot, initial } = React.useMemo(() => find(channels), [channels, JSON.stringify(request)]);
+  return React.useSyncExternalStore(listen, snapshot, initial);
 }
 
 function useChannels(): ViewedChannels {
-  const channels = useContext(Context);
+  const channels = React.useContext(Context);
   if (channels === undefined) throw new Error('this component must be inside <HalodProvider>');
   return channels;
 }
 
-export type { ChannelView, ShownMessage, ViewOptions } from './viewed-channel.js';
-export type { PatternStateView } from './viewed-pattern-state.js';
-export type { StateView } from './viewed-state.js';
-export type { StreamView } from './viewed-stream.js';
+export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
+export type { PatternStateView } from '../views/viewed-pattern-state.js';
+export type { SharedPresence } from '../views/viewed-presence.js';
+export type { StateView } from '../views/viewed-state.js';
+export type { StreamView } from '../views/viewed-stream.js';

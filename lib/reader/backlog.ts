@@ -3,7 +3,7 @@
 import { escapeControls } from '../base/control-characters.js';
 import { HalodError } from '../base/errors.js';
 import type { After, GapReason, WireMessage } from '../wire/messages.js';
-import { withEdit } from './edits.js';
+import { isDeletedBy, withEdit } from './edits.js';
 
 /** A subscription pauses once an iterator's unread messages take this much memory, and resumes at a quarter of it. */
 export const BACKLOG_BYTES_MAX = 16 * 1_024 * 1_024;
@@ -78,9 +78,9 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
     return item;
   }
 
-  /** Drops the messages with this id, or all messages if it is null. */
+  /** Drops the messages with this id and their edits, or all messages if it is null. */
   delete(id: string | null): void {
-    const isKept = this.#items.map(({ message }) => !message || (id !== null && message.id !== id));
+    const isKept = this.#items.map(({ message }) => !message || !isDeletedBy(id, message));
     this.#items = this.#items.filter((_, i) => isKept[i]);
     this.#itemBytes = this.#itemBytes.filter((_, i) => isKept[i]);
     this.#bytes = this.#itemBytes.reduce((sum, size) => sum + size, 0);

@@ -24,7 +24,7 @@ import type { GroupLink, NextFields } from './group-link.js';
 import { HandlerPool } from './handler-pool.js';
 import { LeasedBatch, type LeasedBatchPorts } from './leased-batch.js';
 
-const OPTIONS = ['concurrency', 'timeout', 'whenFull', 'lease', 'limit', 'onGap', 'onError'];
+const OPTIONS = ['concurrency', 'timeout', 'whenFull', 'attempts', 'backoff', 'lease', 'limit', 'onGap', 'onError'];
 const DEFAULTS = { limit: 100, leaseS: 8, timeoutS: 600 } as const;
 /** The long poll for a batch is short, because a stalled node is noticed only when the poll is overdue. */
 const BATCH_WAIT_S = 2;
@@ -41,7 +41,7 @@ const RECOVER_BATCH_MS = 1_000;
 /** If a handler calls `close`, `close` waits only this long for that handler, because the two may be awaiting each other. */
 const OWN_HANDLER_MS = 1_000;
 /**
- * Before a worker recreates a missing group, it waits up to this long for its running handlers, so that they do not
+ * After a worker has recreated a missing group, it waits up to this long for its running handlers, so that they do not
  * overlap with those of the new group.
  */
 const CREATE_AGAIN_MS = 5_000;
@@ -64,6 +64,8 @@ export class Consumer {
   #isTicking = false;
   /** When the event loop last resumed after being blocked. Delays before this time are not blamed on the nodes. */
   #unblockedAt = 0;
+  /** When the last call that found the group began. If the group is gone, its successor begins at that time. */
+  #groupSeenAt: number | undefined;
   #isClosing = false;
   /** The callbacks that wake the pending calls of `#until`. */
   readonly #waiters: (() => void)[] = [];
@@ -107,7 +109,7 @@ export class Consumer {
    * Stops the worker. It waits for running handlers, acknowledges their messages, and returns the other messages to the
    * group. A handler may call `close` too, which then waits at most a second for that handler.
    *
-   * A node that closes gives its workers 5 s for this, and then aborts their signals.
+   * A node that closes gives its workers 5 s for this, or 8 s with `handleSignals`, and then aborts their signals.
    */
   async close(): Promise<void> {
     this.#isClosing = true;
@@ -130,8 +132,18 @@ export class Consumer {
   }
 
   #create(reads: GroupChannels): Promise<GroupDefinition> {
-    const { lease, whenFull } = this.#options;
-    return this.#retry(() => this.#link.put({ lease, whenFull, ...reads }));
+    const { lease, whenFull, attempts, backoff } = this.#options;
+    return this.#retry(() => {
+      const lookback = this.#groupSeenAt && (performance.now() - this.#groupSeenAt) / 1_000;
+      return this.#notingGroup(this.#link.put({ lease, whenFull, attempts, backoff, lookback, ...reads }));
+    });
+  }
+
+  async #notingGroup<T>(call: Promise<T>): Promise<T> {
+    const beganAt = performance.now();
+    const answer = await call;
+    this.#groupSeenAt = beganAt;
+    return answer;
   }
 
   async #run(group: GroupDefinition, reads: GroupChannels, handler: WorkHandler): Promise<void> {
@@ -182,7 +194,7 @@ export class Consumer {
   /** `close` may abort a poll whose batch is on its way. The same id fetches that batch again, so that it can be returned. */
   async #poll(fields: NextFields): Promise<GroupBatch> {
     try {
-      return await this.#link.next(fields, this.#abort.signal);
+      return await this.#notingGroup(this.#link.next(fields, this.#abort.signal));
     } catch (error) {
       if (!this.#abort.signal.aborted) throw error;
       return this.#link.next({ ...fields, wait: 0 }, AbortSignal.timeout(RECOVER_BATCH_MS));
@@ -192,12 +204,11 @@ export class Consumer {
   /** The group was deleted, or a cluster without a disk has started again. */
   async #createAgain(reads: GroupChannels, error: HalodError): Promise<null> {
     if (error.code !== 'not-found' || this.#isClosing) throw error;
+    await this.#create(reads);
     await waitAtMost(
       CREATE_AGAIN_MS,
       this.#until(() => this.#isIdle),
     );
-    if (this.#isClosing) return null;
-    await this.#create(reads);
     await this.#onGap({ channel: null, reason: 'reset' });
     return null;
   }

@@ -1,4 +1,4 @@
-/** Messages that change earlier ones: edits, and removals of keys. */
+/** Messages that change earlier ones: edits, deletions, and removals of keys. */
 import type { WireMessage } from '../wire/messages.js';
 
 /** The message with the edit applied, as the history would list it; unchanged if the edit is outdated or not for it. */
@@ -9,6 +9,11 @@ export function withEdit<T>(
   // ids are unique only for each user; a message that was never edited may have no version, and then `>=` is false
   if (message.id !== id || message.user !== user || message.version! >= version!) return message;
   return { ...message, data, edited: time, version };
+}
+
+/** Whether a deletion applies to this earlier message or edit. The id null stands for all messages. */
+export function isDeletedBy(id: string | null, message: WireMessage): boolean {
+  return id === null || id === (message.replaces ?? message.id);
 }
 
 /** Whether the message removes its key from the state. */

@@ -17,7 +17,7 @@ export interface GroupLink {
   ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;
   /** Unless `standBy` is called again within `everyMs`, another thread starts renewing the lease, for up to `forMs`. */
   standBy?(receipt: string, everyMs: number, forMs: number): void;
-  /** True once the node that the worker runs in has stopped, so that no call can succeed again. */
+  /** True once the node that the worker runs in is about to stop, or has stopped, so that handlers must end. */
   hasStopped?(): boolean;
   /** An `AsyncLocalStorage`, which tells `close` that a handler is calling it. */
   readonly handlerScope: { run<R>(store: object, callback: () => R): R; getStore(): object | undefined };

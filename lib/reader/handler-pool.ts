@@ -129,10 +129,10 @@ export class HandlerPool {
     return caller !== undefined && this.#running.has(caller);
   }
 
-  /** Aborts the running handlers, and waits for them no longer. */
+  /** Aborts the running handlers, and waits for them no longer. Their messages have not failed, so they are returned. */
   abandonAll(error: HalodError): void {
     for (const lane of this.#running) {
-      if (lane.job !== null) this.#abort(lane, error);
+      if (lane.job !== null) this.#abort(lane, error, 'returned');
       this.#free(lane);
     }
   }
@@ -197,19 +197,19 @@ export class HandlerPool {
     this.#free(lane);
   }
 
-  #abort(lane: Lane, error: HalodError): void {
+  #abort(lane: Lane, error: HalodError, outcome?: 'returned'): void {
     const { index, context } = lane.job!;
     if (error.code === 'timeout' && lane.batch.loss === null) lane.timedOut = index;
-    this.#fail(lane, error);
+    this.#fail(lane, error, outcome);
     JobContext.controllerOf(context).abort(error);
   }
 
-  #fail(lane: Lane, error: unknown): void {
+  #fail(lane: Lane, error: unknown, outcome: 'failed' | 'returned' = 'failed'): void {
     const { batch, job } = lane;
     if (job === null) return;
     lane.job = null;
     returnRest(lane);
-    if (lane.timedOut === null) batch.settle('failed', job.index);
+    if (lane.timedOut === null) batch.settle(outcome, job.index);
     this.#settings.onError(error, batch.content.messages[job.index]!);
   }
 

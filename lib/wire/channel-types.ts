@@ -140,12 +140,15 @@ type Field<Type, Name> = Name extends keyof Type ? Type[Name] : unknown;
  */
 type AfterJson<Data> = [Data] extends [AsJson<Data>] ? Data : AsJson<Data>;
 
-type AsJson<Data> = Data extends string | number | Uint8Array
+/** The compiler expands tuples eagerly, so `Depth` ends a recursive one by treating its fourth level as an array. */
+type AsJson<Data, Depth extends 0[] = []> = Data extends string | number | Uint8Array
   ? Data
   : Data extends { toJSON(): infer Json }
     ? Json
     : Data extends readonly (infer Item)[]
-      ? readonly AsJson<Item>[]
+      ? ['0', Depth['length']] extends [keyof Data, 0 | 1 | 2]
+        ? { [Index in keyof Data]: AsJson<Data[Index], [...Depth, 0]> }
+        : readonly AsJson<Item>[]
       : Data extends object
         ? { [Name in keyof Data]: AsJson<Data[Name]> }
         : Data;

@@ -64,7 +64,7 @@ export function parseData(json: string): string {
 export function isData(json: Buffer | string, start = 0, end?: number): boolean {
   const scanner = new Scanner(json, start, end);
   try {
-    const depth = scanner.skipValue();
+    const depth = scanner.skipData();
     scanner.expectEnd();
     return depth <= LIMITS.jsonDepthMax && !scanner.hasLineBreaks;
   } catch {
@@ -115,6 +115,12 @@ for (const name of ['channel', 'data', 'id', 'messages', 'publisher', 'ref', 'se
 
 /** For `skipValue`: the closing brackets of the open lists and objects. */
 const closings = new Uint8Array(LIMITS.jsonValuesMax);
+/** A count from which no text reaches the limit, and which is still a small integer for V8. */
+const UNCOUNTED = -(2 ** 30);
+
+function tooManyValues(): HalodError {
+  return new HalodError('too-large', `more than ${LIMITS.jsonValuesMax} lists, objects and fields at once`);
+}
 
 /** `frame`: the whole frame or body. `item`: inside its field `messages`. */
 type MessageLevel = 'frame' | 'item';
@@ -229,13 +235,9 @@ class Scanner {
   data(): string | typeof TOO_DEEP {
     this.#peek(); // skips white space
     const start = this.#at;
-    const frameValueCount = this.#valueCount;
     this.#stringBits = 0;
     this.#hasLineBreaks = false;
-    // data is not parsed, so its values are counted separately from those of the frame
-    this.#valueCount = 0;
-    const depth = this.skipValue();
-    this.#valueCount = frameValueCount;
+    const depth = this.skipData();
     if (depth > LIMITS.jsonDepthMax) return TOO_DEEP;
     if (this.#hasLineBreaks) return inOneLine(this.#bytes.subarray(start, this.#at));
     return this.#stringBits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
@@ -269,6 +271,15 @@ class Scanner {
 
   // checking
 
+  /** Like `skipValue`. Data is not parsed, so only its size limits its values, and they do not count for the frame. */
+  skipData(): number {
+    const frameValueCount = this.#valueCount;
+    this.#valueCount = UNCOUNTED;
+    const depth = this.skipValue();
+    this.#valueCount = frameValueCount;
+    return depth;
+  }
+
   /** Returns how deep the value is nested. */
   skipValue(): number {
     const first = this.#peek();
@@ -285,6 +296,7 @@ class Scanner {
         const closing = next === OPEN_MAP ? CLOSE_MAP : CLOSE_LIST;
         deepest = Math.max(deepest, depth + 1);
         hasEntered = this.#open(closing);
+        if (depth === closings.length) throw tooManyValues();
         if (hasEntered) closings[depth++] = closing;
       } else this.#skipScalar(next);
       // after a complete value, leave each list and object that ends here, until a comma follows
@@ -400,8 +412,7 @@ class Scanner {
   }
 
   #countValue(): void {
-    if (++this.#valueCount <= LIMITS.jsonValuesMax) return;
-    throw new HalodError('too-large', `more than ${LIMITS.jsonValuesMax} lists, objects and fields at once`);
+    if (++this.#valueCount > LIMITS.jsonValuesMax) throw tooManyValues();
   }
 
   #fail(): never {

@@ -87,6 +87,8 @@ export type ClientMessage =
       limit?: number;
       match?: string;
       wait?: number;
+      /** Asks whether the channel has a writer. */
+      writer?: true;
     }
   | { type: 'presence'; ref: number; channel: string }
   | { type: 'refresh'; token: string }
@@ -194,6 +196,8 @@ export type ServerMessage =
       spreadMs: number;
       /** The node supports keys and edits. An older node would store them as ordinary messages. */
       keys?: true;
+      /** The largest data that the node accepts, in bytes. If it is absent, the limit is 64 KiB. */
+      messageSize?: number;
     }
   /** The connection is closed with 4301 after this. */
   | { type: 'redirect'; url: string; reason: string }
@@ -207,6 +211,18 @@ export type ServerMessage =
       ended?: boolean;
     }
   | { type: 'unsubscribed'; channel: string }
+  /** All channels that the app has chosen for the user. The client subscribes to new ones at `after`, and leaves former ones. */
+  | {
+      type: 'subscriptions';
+      channels: readonly { readonly channel: string; readonly after: After }[];
+      /** Identifies the list in requests over HTTP. */
+      digest: string;
+      /** Orders the lists of two nodes during a move. */
+      refreshedAt: number;
+      /** How many channels a client may read. If the app has chosen more, `error` says so. */
+      limit: number;
+      error?: ErrorBody;
+    }
   | ({ type: 'message' } & WireMessage)
   /** Sent instead of missing messages; `position` is after them. After a gap, the `seq` of each publisher may jump. */
   | { type: 'gap'; channel: string; reason: GapReason; position: string }
@@ -224,6 +240,7 @@ export type ServerMessage =
       more?: true;
       gaps?: readonly PatternGap[];
       accessChangedAt?: number;
+      hasWriter?: boolean;
     }
   | {
       type: 'presence';

@@ -44,7 +44,7 @@ export function checkName(name: unknown, bytesMax: number, code: ErrorCode, what
 /** Whether the text is longer than `bytesMax` as UTF-8, in which each UTF-16 unit takes one to three bytes. */
 export function isLongerThan(text: string, bytesMax: number): boolean {
   if (text.length > bytesMax) return true;
-  if (text.length * 3 <= bytesMax) return false;
+  if (text.length * 3 <= bytesMax || !/[\x80-\uffff]/.test(text)) return false;
   // counted by hand, because some platforms of the client have no TextEncoder
   let bytes = 0;
   for (let i = 0; i < text.length; i++) {

@@ -16,11 +16,11 @@ const NOT_JSON =
  * Returns a value as JSON text. Bytes are copied, because the caller may reuse its buffer before they are sent.
  * @throws HalodError `bad-request`, `too-large`
  */
-export function encodeData(data: unknown): Data {
+export function encodeData(data: unknown, bytesMax: number = PUBLIC_LIMITS.dataBytesMax): Data {
   if (typeof data === 'object' && tagOf(data).endsWith('ArrayBuffer]'))
-    return encodeData(new Uint8Array(data as ArrayBuffer));
-  if (!ArrayBuffer.isView(data)) return encodeJson(data, 'data', PUBLIC_LIMITS.dataBytesMax);
-  return checkSize(new Uint8Array(data.buffer, data.byteOffset, data.byteLength)).slice();
+    return encodeData(new Uint8Array(data as ArrayBuffer), bytesMax);
+  if (!ArrayBuffer.isView(data)) return encodeJson(data, 'data', bytesMax);
+  return checkSize(new Uint8Array(data.buffer, data.byteOffset, data.byteLength), 'data', bytesMax).slice();
 }
 
 /** Returns a client's presence state as JSON text. @throws HalodError `bad-request`, `too-large` */
@@ -29,10 +29,14 @@ export function checkState(state: unknown): string {
 }
 
 /** For data that arrived as JSON text or bytes. @throws HalodError `too-large` */
-export function checkSize<D extends Data>(data: D, what = 'data', bytesMax: number = PUBLIC_LIMITS.dataBytesMax): D {
+export function checkSize<D extends Data>(data: D, what: string, bytesMax: number): D {
   const isTooLarge = typeof data === 'string' ? isLongerThan(data, bytesMax) : data.length > bytesMax;
-  if (isTooLarge) throw new HalodError('too-large', `${what} is larger than ${bytesMax} bytes`);
+  if (isTooLarge) throw tooLarge(what, bytesMax);
   return data;
+}
+
+export function tooLarge(what: string, bytesMax: number): HalodError {
+  return new HalodError('too-large', `${what} is larger than ${bytesMax} bytes`);
 }
 
 /** `what` names the value in errors. @throws HalodError `bad-request`, `too-large` */

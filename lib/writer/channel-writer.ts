@@ -1,6 +1,6 @@
 /**
  * A channel as a `WritableStream`, for example for the answer of a language model or the log of a job. Each chunk is a message, and
- * closing or aborting the stream ends the channel. While it is open, the writer sends heartbeats: see node/streams/writers.ts.
+ * closing or aborting the stream ends the channel. While it is open, the writer sends heartbeats: see node/services/streams/writers.ts.
  */
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
@@ -16,8 +16,11 @@ export interface WritableOptions {
 export interface WriterLink {
   /** Resolves once the other methods may be called. */
   ready?(): Promise<void>;
-  /** Resolves once the chunk is stored. Chunks are stored in the order of the calls. @throws HalodError if the chunk is invalid */
-  append(chunk: unknown): Promise<unknown>;
+  /**
+   * Resolves once the chunk is stored. Chunks are stored in the order of the calls. `bytesMax` defaults to the nodes' limit.
+   * @throws HalodError if the chunk is invalid
+   */
+  append(chunk: unknown, bytesMax?: number): Promise<unknown>;
   end(data: string | null, end: true | 'error'): Promise<unknown>;
   /** Rejects with `ended` if a user or the app has ended the channel, and with `aborted` if the nodes have, or the link is closed. */
   heartbeat(): Promise<void>;
@@ -68,22 +71,38 @@ export class ChannelWriter {
   }
 
   async write(chunk: unknown): Promise<void> {
+    // the libraries of model providers yield `undefined` for an event without text
+    if (chunk === undefined) return;
     try {
-      const stored = this.#link.append(chunk).catch((error: unknown) => this.#explain(error));
+      const stored = this.#link
+        .append(chunk, PUBLIC_LIMITS.dataBytesMax)
+        .catch((error: unknown) => this.#explain(error));
       stored.then(
         () => (this.#hasStored = true),
         (error: unknown) => this.#fail(error),
       );
       this.#chunks.push(stored);
     } catch (error) {
-      const halves = codeOf(error) === 'too-large' ? halvesOf(chunk) : undefined;
-      if (halves === undefined) {
+      if (codeOf(error) !== 'too-large') {
         this.#fail(error);
         throw error;
       }
+      const halves = halvesOf(chunk);
+      if (halves === undefined) return this.#writeLarge(chunk);
       for (const half of halves) if (!this.#isEnding) await this.write(half);
     }
     if (this.#chunks.length > IN_FLIGHT_MAX) await this.#chunks.shift();
+  }
+
+  /** Waits for the answer, because the nodes may refuse the chunk, and later ones must not be stored without it. */
+  async #writeLarge(chunk: unknown): Promise<void> {
+    try {
+      await this.#link.append(chunk).catch((error: unknown) => this.#explain(error));
+      this.#hasStored = true;
+    } catch (error) {
+      this.#fail(error);
+      throw error;
+    }
   }
 
   async close(): Promise<void> {

@@ -40,7 +40,7 @@ async function startWithClient(t: ExecutionContext, node: Node): Promise<Client>
 }
 
 test('text and large binary data from one peer reach the peers at all other servers', async (t) => {
-  const nodes = await startCluster(t, 3);
+  const nodes = await startCluster(t, 3, { slots: 64 });
   const clients = await Promise.all(nodes.map((node) => startWithClient(t, node)));
   const [first, second, third] = clients as [Client, Client, Client];
   const greeting = JSON.stringify({ text: 'hello' });

@@ -24,7 +24,7 @@ async function take(results: AsyncIterator<ExecutionResult>, count: number): Pro
 }
 
 test('a subscription gets what any server publishes, and can be ended', async (t) => {
-  const servers = (await startCluster(t, 3)).map(createPubSub);
+  const servers = (await startCluster(t, 3, { slots: 64 })).map(createPubSub);
   const results = await Promise.all(servers.map((pubsub) => listen(pubsub)));
   const firstResults = results.map((each) => take(each, 1));
   // `take` has begun to subscribe; once a later subscription of the same server is active, that one is too
@@ -37,7 +37,7 @@ test('a subscription gets what any server publishes, and can be ended', async (t
 });
 
 test('a subscription can begin with the newest payloads published before it, or after a position', async (t) => {
-  const nodes = await startCluster(t, 3);
+  const nodes = await startCluster(t, 3, { slots: 64 });
   const servers = nodes.map(createPubSub);
   for (const said of ['one', 'two', 'three']) await servers[0]!.publish('said:lobby', { said });
   t.deepEqual(await take(await listen(servers[1]!, { last: 2 }), 2), ['two', 'three']);
@@ -46,7 +46,7 @@ test('a subscription can begin with the newest payloads published before it, or 
 });
 
 test('a listener that has unsubscribed gets no more payloads, but other listeners do', async (t) => {
-  const [first, second] = (await startCluster(t, 2)).map(createPubSub);
+  const [first, second] = (await startCluster(t, 2, { slots: 64 })).map(createPubSub);
   const seen: unknown[] = [];
   const id = await first!.subscribe('news', (payload) => seen.push(payload));
   const arrived = new Promise(

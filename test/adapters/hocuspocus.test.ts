@@ -64,7 +64,7 @@ const wordsOf = (document: Doc | null): unknown[] => document!.getArray('words')
 
 test.serial('changes of any size, cursors and messages reach the clients of all servers', async (t) => {
   // cursors are not stored, so they are lost in a stall that outlasts the lease, which is longest with this preset
-  const nodes = await startCluster(t, 3, { preset: 'wan' });
+  const nodes = await startCluster(t, 3, { slots: 64, preset: 'wan' });
   const clients: HocuspocusProvider[] = [];
   const got: string[] = [];
   const servers: Hocuspocus[] = [];
@@ -111,7 +111,7 @@ test.serial('changes of any size, cursors and messages reach the clients of all 
 });
 
 test.serial('an unsaved change survives a crash of the server where it was made', async (t) => {
-  const nodes = await startCluster(t, 3);
+  const nodes = await startCluster(t, 3, { slots: 64 });
   // separate, so that the second server can get the change only from the cluster
   const firstStorage = new Storage();
   const secondStorage = new Storage();
@@ -132,7 +132,7 @@ test.serial('an unsaved change survives a crash of the server where it was made'
 });
 
 test.serial('only one server at a time stores a document, with all earlier changes', async (t) => {
-  const nodes = await startCluster(t, 3);
+  const nodes = await startCluster(t, 3, { slots: 64 });
   const storage = new Storage();
   const connections = await Promise.all(nodes.map((node) => serverOf(node, storage).openDirectConnection('page')));
   for (let i = 0; i < 30; i++) {
@@ -170,7 +170,7 @@ test.serial(
 );
 
 test.serial('if the app replaces a closed document in storage, the old content does not come back', async (t) => {
-  const nodes = await startCluster(t, 3);
+  const nodes = await startCluster(t, 3, { slots: 64 });
   const storage = new Storage();
   const first = await serverOf(nodes[0]!, storage).openDirectConnection('page');
   await first.transact((document) => document.getArray('words').push(['old']));

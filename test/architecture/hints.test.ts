@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { optionNamesFor } from '../../lib/node/warnings.js';
+import { optionNamesFor } from '../../lib/node/process/warnings.js';
 import { ROOT, sourcesBelow } from './sources.js';
 
 const COMMENTS = /\/\*[\s\S]*?\*\/|^\s*\/\/.*/gm;

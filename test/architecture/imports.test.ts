@@ -1,6 +1,6 @@
 /** Imports go one way: for example, core imports wire, but never the reverse. The tests read the sources. */
 import { readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join, posix } from 'node:path';
 import test from 'ava';
 import { ROOT, sourcesBelow } from './sources.js';
 
@@ -13,24 +13,32 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   config: ['base', 'wire'],
   core: ['base', 'wire'],
   client: ['base', 'wire', 'reader', 'writer'],
-  react: ['client', 'wire'],
-  connectors: ['base', 'wire', 'config'],
+  views: ['client', 'wire'],
+  react: ['client', 'wire', 'views'],
+  vue: ['client', 'wire', 'views'],
+  svelte: ['client', 'wire', 'views'],
+  connectors: ['base', 'wire', 'config', 'libraries'],
   node: ['base', 'wire', 'reader', 'writer', 'core', 'config', 'connectors'],
   // from the client only the type `Register`
   index: ['base', 'wire', 'reader', 'core', 'config', 'node', 'client'],
+  token: ['node'],
   // If an adapter needs something that the public API lacks, add it to that API.
-  adapters: ['index'],
+  adapters: ['index', 'client', 'libraries'],
   // From core and node, the console imports only types. Its page loads most of the client's code from the node.
   console: ['base', 'client', 'core', 'wire', 'node'],
   cli: ['base', 'wire', 'reader', 'config', 'client', 'core', 'index', 'node'],
 };
 
-/** The folders of lib/core, from the bottom. Each may import those before it, and the files beside them connect them all. */
-const CORE_LAYERS = ['runtime', 'cluster', 'log', 'host', 'delivery', 'features', 'clients'];
+/** The folders of two parts, from the bottom. Each may import those before it, and the files beside them may import all. */
+const LAYERS = {
+  core: ['runtime', 'cluster', 'log', 'host', 'delivery', 'features', 'clients'],
+  node: ['process', 'disk', 'peers', 'access', 'services', 'entrances', 'app', 'lifecycle'],
+};
 
 /** Packages that only the named parts may use: they are slow to load, or have no place in a browser or in the core. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
-  ws: ['node', 'client'],
+  ws: ['node'],
+  '#ws': ['client'],
   '@libp2p/crypto': ['node'],
   'protons-runtime': ['node'],
   pg: ['connectors'],
@@ -43,10 +51,13 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   uplot: ['console'],
   debug: ['node'],
   react: ['react'],
+  vue: ['vue'],
+  svelte: ['svelte'],
   // by its own name, so that the bundler chooses the client's entry for the platform
-  halod: ['react'],
+  halod: ['views'],
   '@hocuspocus/server': ['adapters'],
   '@opentelemetry/api': ['adapters'],
+  ai: ['adapters'],
   crossws: ['adapters'],
   'graphql-subscriptions': ['adapters'],
   'socket.io-adapter': ['adapters'],
@@ -74,7 +85,14 @@ async function importsOf(file: string): Promise<Import[]> {
 }
 
 const pathOf = ({ file, target }: Pick<Import, 'file' | 'target'>): string =>
-  join(dirname(file), target).replace(/\.js$/, '.ts');
+  posix.join(posix.dirname(file), target).replace(/\.js$/, '.ts');
+
+async function filesImportedBy(file: string): Promise<string[]> {
+  return (await importsOf(file)).filter(({ target }) => target.startsWith('.')).map(pathOf);
+}
+
+/** Whether the file is directly in its part, like lib/core/core.ts. */
+const isLoose = (file: string): boolean => file.split('/').length === 3;
 
 /** `core` for lib/core/core.ts, and `index` for lib/index.ts. */
 const partOf = (file: string): string => /^lib\/(?:([^/]+)\/|(index)\.ts$)/.exec(file)?.slice(1).find(Boolean) ?? '';
@@ -102,18 +120,34 @@ test('connectors are loaded only on demand, through their entry', async (t) => {
   t.deepEqual(found, [{ path: 'lib/connectors/load.ts', isDynamic: true }]);
 });
 
-test('a layer of the core imports no layer above it', async (t) => {
-  const levelOf = (file: string): number => {
-    const layer = /^lib\/core\/([^/]+)\//.exec(file)?.[1];
-    return layer === undefined ? CORE_LAYERS.length : CORE_LAYERS.indexOf(layer);
-  };
-  const wrong: string[] = [];
-  for (const file of await sourcesBelow('lib/core')) {
-    if (levelOf(file) < 0) wrong.push(`${file} is not in a layer`);
-    for (const path of (await importsOf(file)).filter(({ target }) => target.startsWith('.')).map(pathOf))
-      if (partOf(path) === 'core' && levelOf(path) > levelOf(file)) wrong.push(`${file} imports ${path}`);
+for (const [part, layers] of Object.entries(LAYERS)) {
+  test(`a layer of the ${part} imports no layer above it`, async (t) => {
+    const levelOf = (file: string): number => (isLoose(file) ? layers.length : layers.indexOf(file.split('/')[2]!));
+    const wrong: string[] = [];
+    for (const file of await sourcesBelow(`lib/${part}`)) {
+      if (levelOf(file) < 0) wrong.push(`${file} is not in a layer`);
+      for (const path of await filesImportedBy(file))
+        if (partOf(path) === part && levelOf(path) > levelOf(file)) wrong.push(`${file} imports ${path}`);
+    }
+    t.deepEqual(wrong, []);
+  });
+}
+
+test('at most six files of the node are outside its layers', async (t) => {
+  const loose = (await sourcesBelow('lib/node')).filter(isLoose);
+  t.true(loose.length <= 6, loose.join(', '));
+});
+
+test('the folders and files in a layer of the node do not import each other in a circle', async (t) => {
+  // lib/node/access/auth for every file below that folder
+  const placeOf = (file: string): string => file.split('/').slice(0, 4).join('/');
+  const imported = new Map<string, string[]>();
+  for (const file of await sourcesBelow('lib/node')) {
+    const place = placeOf(file);
+    const others = (await filesImportedBy(file)).map(placeOf).filter((other) => other !== place);
+    imported.set(place, [...(imported.get(place) ?? []), ...others]);
   }
-  t.deepEqual(wrong, []);
+  t.deepEqual(circlesIn(imported), []);
 });
 
 test('parts of lib import only the packages allowed to them, and those that run anywhere import no modules of Node.js', async (t) => {
@@ -133,10 +167,14 @@ test('parts of lib import only the packages allowed to them, and those that run 
   t.deepEqual(wrong, []);
 });
 
-test('no files of lib or of the simulator import each other in a circle, not even their types', async (t) => {
+test('no files of lib, the simulator or the benchmarks import each other in a circle, not even their types', async (t) => {
   const imported = new Map<string, string[]>();
-  for (const file of [...(await sourcesBelow('lib')), ...(await sourcesBelow('test/sim'))]) {
-    imported.set(file, (await importsOf(file)).filter(({ target }) => target.startsWith('.')).map(pathOf));
+  for (const file of [
+    ...(await sourcesBelow('lib')),
+    ...(await sourcesBelow('test/sim')),
+    ...(await sourcesBelow('bench')),
+  ]) {
+    imported.set(file, await filesImportedBy(file));
   }
   t.deepEqual(circlesIn(imported), []);
 });

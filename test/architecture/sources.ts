@@ -1,7 +1,7 @@
 /** Finds the sources of the repository, also when tests run compiled. */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The repository: the nearest folder above this file with a tsconfig.json. Compiled tests are one level deeper, in `dist`. */
@@ -13,7 +13,7 @@ export async function sourcesBelow(folder: string): Promise<string[]> {
   return entries
     .filter((entry) => !entry.parentPath.includes('node_modules'))
     .filter((entry) => entry.isFile() && entry.name.endsWith('.ts') && !entry.name.endsWith('.d.ts'))
-    .map((entry) => join(entry.parentPath.slice(ROOT.length + 1), entry.name))
+    .map((entry) => join(entry.parentPath.slice(ROOT.length + 1), entry.name).replaceAll(sep, '/'))
     .sort();
 }
 

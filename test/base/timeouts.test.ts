@@ -96,6 +96,11 @@ const RULES: readonly Rule[] = [
   ['a socket opens before its move is given up', T.openMs, T.moveMs],
   ['a drain does not wait until a frozen client is asked again', T.leavingMoveMs, MOVE_TIMES.sharedAddressDeadlineMs],
   ['a publish that is stored when its node stops is still answered', T.commitMs, T.lingerMs + T.lastAnswersMs],
+  [
+    'after a signal, a node announces that it has left before Docker kills it',
+    T.workAfterSignalMs + T.interruptMs,
+    10_000,
+  ],
   ['a node that has lingered has time for its last webhooks', T.lingerMs + T.extraLingerMs, T.lastWebhooksMs],
   ['a node has sent its last webhooks before its supervisor kills it', T.lastWebhooksMs, SUPERVISOR_MS],
 ];

@@ -5,11 +5,11 @@ import { hasDeadlines } from './isolation.js';
 export const FOLDER = join('dist', 'test');
 
 export interface Lane {
-  readonly name: 'real-time' | 'waiting' | 'computing';
+  readonly name: 'single' | 'waiting' | `${'medium-' | ''}${'real-time' | 'computing'}`;
   /** Relative to `FOLDER`, in the order in which they start. */
   readonly files: readonly string[];
   /** Overrides AVA's configuration in package.json. */
-  readonly settings: object;
+  readonly settings: { readonly concurrency: number; readonly timeout?: string };
 }
 
 /** These tests use virtual time or none. */
@@ -17,7 +17,33 @@ const COMPUTING = /^(?:architecture|core|sim|types|wire)\/|^bench\/traffic/;
 /** These long tests mostly wait for the timers of nodes and clients. */
 const WAITING = /^(?:client|node)\//;
 /** The slowest long tests start first, so that none of them is left to run alone at the end. */
-const SLOWEST = ['tutorial/', 'connectors/', 'surroundings/', 'process/', 'sim/judge/', 'sim/mutants', 'sim/'];
+const SLOWEST = [
+  'examples/frameworks',
+  'tutorial/',
+  'connectors/',
+  'surroundings/',
+  'process/',
+  'sim/judge/',
+  'sim/mutants',
+  'sim/',
+];
+
+/**
+ * These long tests form the suite `extended`, because the gate must end within an hour on two cores. They test our own tools,
+ * rarer features and platforms, or more cases of something that the other suites cover too.
+ */
+const EXTENDED = [
+  /^bench\/|^sim\/(?:mutants|checkers|edited|growth|world)/,
+  // its animation is drawn without a GPU, and leaves too little CPU time for the tests beside it
+  /^console\/demo/,
+  /^sim\/(?:small-slices|month|presence|\w+\/sweep)/,
+  /^(?:fairness|fuzz|replay)\/|\/scaler\.|^adapters\/socket-io-churn/,
+  /^surroundings\/(?:browsers|oldest|runtimes)/,
+  /^connectors\/(?:kafka|postgres|redis)/,
+  /^node\/entrances\/(?:sockets|protocols\/centrifugo)\/|^cli\/workers/,
+  /^process\/(?:descriptors|full-node|membership)/,
+  /^tutorial\/git-url/,
+];
 
 const COMPUTING_SETTINGS = {
   concurrency: 2,
@@ -28,11 +54,27 @@ const COMPUTING_SETTINGS = {
   nodeArguments: ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'],
 };
 
-export function quickLanes(files: readonly string[]): Lane[] {
+export function isLong(file: string): boolean {
+  return file.endsWith('.long.test.js');
+}
+
+export function suiteOf(file: string): 'quick' | 'medium' | 'long' | 'extended' {
+  if (file.endsWith('.medium.test.js')) return 'medium';
+  if (!isLong(file)) return 'quick';
+  return EXTENDED.some((pattern) => pattern.test(file)) ? 'extended' : 'long';
+}
+
+/** With only one lane, the output ends with all failures and one count. */
+export function singleLane(files: readonly string[]): Lane {
+  const isQuick = files.every((file) => suiteOf(file) === 'quick');
+  return { name: 'single', files, settings: { concurrency: 4, ...(!isQuick && { timeout: '15m' }) } };
+}
+
+export function mediumLanes(files: readonly string[]): Lane[] {
   const [computing, others] = partition(files, onlyComputes);
   return [
-    { name: 'real-time', files: others, settings: { concurrency: 3 } },
-    { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
+    { name: 'medium-real-time', files: others, settings: { concurrency: 3 } },
+    { name: 'medium-computing', files: computing, settings: COMPUTING_SETTINGS },
   ];
 }
 

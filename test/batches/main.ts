@@ -1,24 +1,28 @@
-/** `main.js quick|long [options of AVA]` runs the quick or the long tests, with one process of AVA for each lane. */
+/**
+ * `main.js quick|long|extended [paths] [options of AVA]` runs that suite, or else the tests at the paths, with one
+ * process of AVA for each lane.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
-import { constants, getPriority, setPriority } from 'node:os';
-import { sep } from 'node:path';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { constants, getPriority, setPriority, tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { FOLDER, type Lane, longLanes, quickLanes } from './lanes.js';
+import { filesAt, filesOf } from './files.js';
+import { type Lane, longLanes, mediumLanes, singleLane } from './lanes.js';
 import { writeBatches, writeConfig } from './write.js';
 
 const AVA = 'node_modules/ava/entrypoints/cli.mjs';
 /** Never above the priority of this process, because only root may raise one. */
 const LOW_PRIORITY = Math.max(constants.priority.PRIORITY_BELOW_NORMAL, getPriority());
-const [suite, ...options] = process.argv.slice(2);
-if (suite !== 'quick' && suite !== 'long') throw new Error('the first argument must be quick or long');
-const isLong = suite === 'long';
+const [suite, ...paths] = process.argv.slice(2);
+const firstOption = paths.findIndex((argument) => argument.startsWith('-'));
+const options = firstOption < 0 ? [] : paths.splice(firstOption);
 
 /** Resolves with a line for the summary. */
 async function run(lane: Lane): Promise<string> {
   const began = performance.now();
-  const isComputing = lane.name === 'computing';
+  const isComputing = lane.name.endsWith('computing');
   const node = (isComputing && process.env['COMPUTING_NODE']) || process.execPath;
   const colors = process.stdout.isTTY && process.stdout.hasColors() ? ['--color'] : [];
   const args = [AVA, '--config', writeConfig(`${suite}-${lane.name}`, lane), ...colors, ...options];
@@ -36,13 +40,29 @@ async function run(lane: Lane): Promise<string> {
   return `# the ${lane.name} lane ${code === 0 ? 'passed' : 'FAILED'} after ${seconds} s`;
 }
 
-const files = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.test.js') && file.endsWith('.long.test.js') === isLong)
-  .map((file) => file.replaceAll(sep, '/'))
-  .sort();
-if (files.length === 0) throw new Error(`${FOLDER} has no ${suite} tests`);
-const lanes = isLong
-  ? longLanes(files)
-  : quickLanes(files).map((lane) => ({ ...lane, files: writeBatches(lane.files) }));
-const summary = await Promise.all(lanes.filter((lane) => lane.files.length > 0).map(run));
-console.log(summary.join('\n'));
+function batched(lane: Lane): Lane {
+  return { ...lane, files: writeBatches(lane) };
+}
+
+/** The rounds run one after another, and the lanes of a round side by side. */
+function planRounds(): Lane[][] {
+  if (paths.length > 0) return [[batched(singleLane(filesAt(paths)))]];
+  if (suite === 'quick') return [[batched(singleLane(filesOf('quick')))]];
+  if (suite === 'long') return [mediumLanes(filesOf('medium')).map(batched), longLanes(filesOf('long'))];
+  return [longLanes(filesOf(suite!))];
+}
+
+// Test files leave results here that others need too, such as the packed package.
+const runFolder = mkdtempSync(join(tmpdir(), 'halod-run-'));
+process.env['TEST_RUN_FOLDER'] = runFolder;
+process.once('exit', () => rmSync(runFolder, { recursive: true }));
+let isStopped = false;
+process.once('SIGTERM', () => {
+  isStopped = true;
+});
+const summary: string[] = [];
+for (const lanes of planRounds()) {
+  if (isStopped) break;
+  summary.push(...(await Promise.all(lanes.filter((lane) => lane.files.length > 0).map(run))));
+}
+if (summary.length > 1) console.log(summary.join('\n'));

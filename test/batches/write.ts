@@ -2,9 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { AVA_IMPORT, canShareWorker } from './isolation.js';
-import { FOLDER, type Lane } from './lanes.js';
+import { FOLDER, isLong, type Lane } from './lanes.js';
 
-const FILES_PER_BATCH = 25;
 let batchCount = 0;
 
 /** Writes a copy of a test file that gets `test` from turns.ts. Its lines stay in place, so the source map still fits. */
@@ -21,13 +20,16 @@ function writeCopy(file: string): string {
  * AVA starts a worker for each file, and loading AVA and halod into it takes longer than the tests of most files. A batch pays
  * for that only once. Returns the batches, which take longest, followed by the files that must run alone.
  */
-export function writeBatches(files: readonly string[]): string[] {
-  const sharing = files.filter((file) => canShareWorker(join(FOLDER, file), FOLDER));
+export function writeBatches({ files, settings }: Lane): string[] {
+  const sharing = files.filter((file) => !isLong(file) && canShareWorker(join(FOLDER, file), FOLDER));
+  if (sharing.length < 2) return [...files];
   const alone = files.filter((file) => !sharing.includes(file));
   const batches: string[] = [];
-  while (sharing.length > 0) {
+  const count = Math.min(settings.concurrency, Math.floor(sharing.length / 2));
+  for (let index = 0; index < count; index++) {
     const batch = `batch-${++batchCount}.js`;
-    const imports = sharing.splice(0, FILES_PER_BATCH).map((file) => `import './${writeCopy(file)}';\n`);
+    // each batch gets a share of every folder, so that they take about equally long
+    const imports = sharing.filter((_, i) => i % count === index).map((file) => `import './${writeCopy(file)}';\n`);
     writeFileSync(join(FOLDER, batch), imports.join(''));
     batches.push(batch);
   }

@@ -11,7 +11,7 @@ import { ResultFiles } from '../../bench/harness/report.js';
 import { jetstream } from '../../bench/peers/nats.js';
 import { SYSTEMS } from '../../bench/peers/registry.js';
 import { capacity } from '../../bench/workloads/capacity/capacity.js';
-import { capacityReport } from '../../bench/workloads/capacity/report.js';
+import { capacityReport, roomsReport } from '../../bench/workloads/capacity/report.js';
 import { WORKLOADS } from '../../bench/workloads/registry.js';
 
 const NO_FAULTS = { lost: 0, repeated: 0, reordered: 0, misrouted: 0, unreadable: 0 };
@@ -54,9 +54,12 @@ test('two systems are compared by the median of their ratios in all rounds', (t)
 });
 
 test('the summary marks the rows in which halod is behind, and says that rows are missing', (t) => {
-  const comparison = { versions: {}, cells: [cell('halod', [10]), cell('nats', [5]), cell('centrifugo', [40])] };
+  const comparison = {
+    versions: {},
+    cells: [cell('halod', [10]), cell('nats', [5]), cell('centrifugo-history', [40])],
+  };
   const { text, isComplete } = summaryOf(comparison)[0]!;
-  t.true(text.includes('| 100,000 | Centrifugo + Redis | 25,000 | 4 |'));
+  t.true(text.includes('| 100,000 | Centrifugo + Redis, history | 25,000 | 4 |'));
   t.true(text.includes('| 100,000 | NATS core | 200,000 | **0.50** |'));
   t.false(isComplete);
 });
@@ -102,6 +105,13 @@ test('the gain from more machines is computed within each round, and has a range
     capacityCell('halod', '12 machines', [5, 10, 10, 1]),
   );
   t.true(page.includes('| 3 (2..4) | all alike |'));
+});
+
+test('the table of rooms compares halod with the best split of each system', (t) => {
+  const cells = [capacityCell('halod', '12 machines', [50]), ...splitsOfJetStream().cells];
+  const [report] = roomsReport({ versions: {}, cells: cells.map((each) => ({ ...each, workload: 'rooms' })) });
+  t.true(report!.text.includes('| 12 streams | 10,000 | 2 |'));
+  t.false(report!.isComplete);
 });
 
 test('the report on capacity describes its own setup instead of the usual one', (t) => {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { recordsIn } from '../../lib/node/store/records.js';
+import { recordsIn } from '../../lib/node/disk/records.js';
 
 export async function makeDirectory(t: ExecutionContext): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'halod-backup-'));

@@ -37,12 +37,7 @@ test('every command has help', async (t) => {
 test('help does not load the packages for sockets, tokens, metrics and MessagePack', async (t) => {
   const { stderr } = await run(['start', '--help'], { environment: { NODE_DEBUG: 'esm' } });
   t.true(stderr.includes('node_modules/commander/'), 'the log names the loaded modules');
-  for (const name of [
-    'node_modules/ws/',
-    'node_modules/jose/',
-    'node_modules/prom-client/',
-    'node_modules/msgpackr/',
-  ]) {
+  for (const name of ['bundled/ws.js', 'node_modules/jose/', 'bundled/metrics-', 'node_modules/msgpackr/']) {
     t.false(stderr.includes(name), name);
   }
 });
@@ -232,12 +227,17 @@ test.serial('a copied node key raises an alarm on stderr even without HALOD_LOG,
   const keyFile = join(directory, 'node.key');
   const first = start(['start', '--port', '0', '--json', '--key-file', keyFile]);
   const { url } = JSON.parse(await first.line((line) => line.includes('"ready"')));
-  const second = start(['start', '--port', '0', '--key-file', keyFile, '--seed', new URL(url).host]);
+  const second = start(['start', '--port', '0', '--json', '--key-file', keyFile, '--seed', new URL(url).host]);
   t.teardown(() => second.kill('SIGKILL'));
-  // the later process replaces the first one
+  t.teardown(() => first.kill('SIGKILL'));
+  const copy = await second.ended;
+  t.is(copy.code, 1);
+  t.regex(copy.stderr, /stop the copy.*superseded/);
+  await first.line((line) => line.includes('ALARM'));
+  first.kill('SIGTERM');
   const { code, stdout, stderr } = await first.ended;
-  t.is(code, 1);
-  t.regex(stderr, /ALARM: .*another process|ALARM: replaced/);
+  t.is(code, 0);
+  t.regex(stderr, /ALARM: .*another process/);
   const events = stdout
     .trim()
     .split('\n')
@@ -443,4 +443,20 @@ test('a token contains the user, its expiry and the allowed channels', async (t)
   const claims = JSON.parse(Buffer.from(stdout.split('.')[1]!, 'base64url').toString());
   t.like(claims, { sub: 'alice', channels: { sub: ['room:*'], pub: ['room:1'] } });
   t.is(claims.exp - claims.iat, 90);
+});
+
+test('a new node that gets SIGTERM while it joins announces that it leaves', async (t) => {
+  const seed = await createNode({ port: 0 });
+  t.teardown(() => seed.close({ drain: false }));
+  const states: string[] = [];
+  seed.on('member', ({ id, state }) => {
+    if (id !== seed.id) states.push(state);
+  });
+  const joiner = start(['start', '--port', '0', '--seed', seed.url], { environment: { HALOD_LOG: 'member' } });
+  t.teardown(() => joiner.kill('SIGKILL'));
+  await joiner.logged(new RegExp(seed.id.slice(0, 6)));
+  await until(() => states.length > 0, 'the seed to know the joiner');
+  joiner.kill('SIGTERM');
+  t.is((await joiner.ended).code, 0);
+  await until(() => states.includes('left'), 'the announcement');
 });

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { escapeControls } from '../../lib/base/control-characters.js';
-import { API_KEY_ONLY } from '../../lib/node/auth/callers.js';
-import { ROUTES } from '../../lib/node/http/routes.js';
+import { API_KEY_ONLY } from '../../lib/node/access/auth/callers.js';
+import { ROUTES } from '../../lib/node/entrances/routes/routes.js';
 import { call, post, startNode } from '../node/running.js';
 import { makeDirectory } from './backups.js';
 import { type Running, run, start } from './running.js';
@@ -25,6 +25,7 @@ const ACTS: Readonly<Record<string, Act>> = {
   kick: ['POST /v1/kick', 'kick', { user, channel, for: '1m' }],
   revoke: ['POST /v1/revoke', 'revoke', { user }],
   refresh: ['POST /v1/refresh', 'refresh', { user }],
+  forget: ['POST /v1/forget', 'forget', { nodes: [] }],
   drain: ['POST /v1/drain', 'drain', {}],
 };
 

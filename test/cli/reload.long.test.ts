@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
 import { MAIN } from '../../lib/cli/start/processes.js';
-import { createToken } from '../../lib/node/auth/create-token.js';
-import { deriveKey } from '../../lib/node/auth/limited-key.js';
+import { createToken } from '../../lib/node/access/auth/create-token.js';
+import { deriveKey } from '../../lib/node/access/auth/limited-key.js';
 import { call, startNode } from '../node/running.js';
 import { type Running, run, start } from './running.js';
 
@@ -154,6 +154,7 @@ test('halod key prints a key for the given rights, but not from a limited key', 
   t.is(made.stdout, `${deriveKey(OLD, ['metrics', 'read:a*', 'inspect'])}\n`);
   t.is((await run(['key', '--api-key', made.stdout.trim(), '--allow', 'metrics'])).code, 2);
   t.is((await run(['key', '--api-key', OLD, '--allow', 'admin'])).code, 2);
+  t.regex((await run(['key', '--api-key', OLD, '--allow', 'publish:a*,read:a*'])).stderr, /its own argument/);
 });
 
 for (const workers of ['1', '2']) {

@@ -11,7 +11,7 @@ interface Traced {
 }
 
 test('trace publishes a message, and says when it was stored and when each node delivered it', async (t) => {
-  const nodes = await startCluster(t, 3, { copies: 2, acks: 2 });
+  const nodes = await startCluster(t, 3, { slots: 64, copies: 2, acks: 2 });
   const { code, stdout } = await run(['trace', 'room:1', 'hi', '--json', '--node', nodes[0]!.url]);
   const { stored, delivered } = JSON.parse(stdout) as Traced;
   t.is(code, 0);
@@ -21,7 +21,7 @@ test('trace publishes a message, and says when it was stored and when each node 
 });
 
 test('without data, trace follows the next message that another client publishes', async (t) => {
-  const nodes = await startCluster(t, 2);
+  const nodes = await startCluster(t, 2, { slots: 64 });
   const trace = start(['trace', 'room:1', '--json', '--node', nodes[0]!.url]);
   await trace.logged(/waiting for the next message/);
   await post(nodes[1]!, '/v1/publish', { channel: 'room:1', data: 'hi', id: 'order-17' });

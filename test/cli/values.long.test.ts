@@ -2,8 +2,8 @@
 
 import test from 'ava';
 import { testWithOpenssl } from '../needs.js';
+import { Authority } from '../node/process/tls/certificates.js';
 import { startNode } from '../node/running.js';
-import { Authority } from '../node/tls/certificates.js';
 import { run, start } from './running.js';
 
 test('delete acts on a channel named . and on no other', async (t) => {

@@ -5,7 +5,7 @@ import { SharedChannel } from '../../lib/client/shared-channel.js';
 import type { ClientCalls } from '../../lib/client/subscription.js';
 import type { HistoryOptions } from '../../lib/wire/queries.js';
 import { FILLING, PADDING, until } from './cluster.js';
-import { L1, message } from './script.js';
+import { L1, message } from './core/script.js';
 
 /** Message `n` of the channel, counted from 1. */
 const numbered = (n: number) => ({ ...message('log', String(n), `${L1}.${n.toString(36)}`), data: PADDING });

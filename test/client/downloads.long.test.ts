@@ -6,8 +6,8 @@ import { build } from 'esbuild';
 import { ROOT } from '../architecture/sources.js';
 import { launch, newPage } from '../console/chromium.js';
 import { testsThatNeed } from '../needs.js';
+import { startEcho } from '../node/entrances/sockets/services.js';
 import { startNode, until } from '../node/running.js';
-import { startEcho } from '../node/sockets/services.js';
 import { CHROMIUM } from '../programs.js';
 
 const testInPage = testsThatNeed(CHROMIUM, "install Debian's chromium");

@@ -6,7 +6,7 @@ import { call, post, startCluster, startNode, TestSocket, until } from '../node/
 
 for (const transport of ['websocket', 'sse', 'poll'] as const satisfies TransportName[]) {
   test(`over ${transport}: a message that is not kept reaches connected readers, but not the history`, async (t) => {
-    const nodes = await startCluster(t, 3);
+    const nodes = await startCluster(t, 3, { slots: 64 });
     const urls = nodes.map((node) => node.url);
     const alice = connect(urls[0]!, { user: 'alice', transports: [transport] });
     // `relay`: each reader stays on its own node
@@ -47,7 +47,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const satisfies Transpor
 }
 
 test('app servers can publish with `keep: false` over HTTP, with the publisher, and on a node in their process', async (t) => {
-  const [node] = await startCluster(t, 2);
+  const [node] = await startCluster(t, 2, { slots: 64 });
   const reader = await new TestSocket(t, `${node!.url}/v1/ws?channel=room&relay=1`).opened();
   await reader.waitFor('subscribed');
   const app = publisher(node!.url);

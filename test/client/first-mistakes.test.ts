@@ -37,3 +37,7 @@ test('a node warns of a pattern among the channels of a group', async (t) => {
   t.is(status, 200);
   await until(() => warnings.some((warning) => warning.includes('name of one channel')), 'the warning');
 });
+
+test('outside a browser, the error for a path mentions server rendering', (t) => {
+  t.throws(() => connect('/halod'), { message: /a path works only in a browser, not in server rendering/ });
+});

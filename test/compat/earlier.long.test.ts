@@ -1,16 +1,18 @@
 /** Earlier releases: their clients work with today's nodes, and so do their nodes as far back as `oldestWire`. */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import type * as currentLibrary from '../../lib/client/index.js';
 import type * as currentEntry from '../../lib/index.js';
 import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
+import { makeDirectory } from '../cli/backups.js';
 import { run } from '../cli/running.js';
 import { call, startNode, until } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { testWithHistory } from './history.js';
-import { buildRelease, LAST_RELEASE, RELEASES, type Release } from './releases.js';
+import { buildRelease, RELEASES, type Release } from './releases.js';
 import { readChannel } from './stored.js';
 
 const CHANNELS = Array.from({ length: 16 }, (_, i) => `room:${i}`);
@@ -55,25 +57,68 @@ for (const release of RELEASES) {
   );
 }
 
-testWithHistory(`a node of ${LAST_RELEASE.commit} takes over the group of today's single node`, async (t) => {
-  const { createNode } = await load<typeof currentEntry>(LAST_RELEASE, 'index.js');
-  const node = await startNode(t);
-  const done: unknown[] = [];
-  const worker = node.consume('work', { match: 'job:*' }, ({ data }) => void done.push(data));
-  await worker.ready();
-  await node.publish('job:1', 'finished');
-  await until(() => done.length > 0, 'the first job');
-  await worker.close();
-  await node.publish('job:1', 'waiting');
-  const old = await createNode({ port: 0, seeds: [node.url] });
-  t.teardown(() => old.close({ drain: false }));
-  await node.close();
-  const { body } = await call(old, '/v1/groups/work/next', { method: 'POST' });
-  t.deepEqual(
-    body.messages.map(({ data }: { data: unknown }) => data),
-    ['waiting'],
-  );
-});
+testWithHistory(
+  'large messages wait for the upgrade, and then 1.0.0-rc.4 can only read them as a client',
+  async (t) => {
+    const release = RELEASES.find(({ wire }) => wire === 4)!;
+    const { createNode } = await load<typeof currentEntry>(release, 'index.js');
+    const { connect } = await load<typeof currentLibrary>(release, 'client/index.js');
+    const main = join(await buildRelease(release), 'dist/lib/cli/main.js');
+    const runOld = (...args: string[]) =>
+      promisify(execFile)(process.execPath, [main, ...args], { timeout: PATIENCE_MS });
+    const [data, folder] = [await makeDirectory(t), await makeDirectory(t)];
+    const large = 'x'.repeat(999_998);
+    const old = await createNode({ port: 0 });
+    t.teardown(() => old.close({ drain: false }));
+    const node = await startNode(t, { seeds: [old.url], messageSize: '1MB' });
+    for (const keep of [true, false])
+      await t.throwsAsync(node.publish('room', large, { keep }), { code: 'not-upgraded' });
+    await node.publish('room', 'small');
+
+    await old.close();
+    await until(() => (node.core.membership.get(old.id)?.state ?? 'left') === 'left', 'the old node to leave');
+    await node.publish('room', large);
+    const withDefault = await startNode(t, { seeds: [node.url], data });
+    const client = connect(withDefault.url);
+    t.teardown(() => client.close());
+    const seen: unknown[] = [];
+    client.subscribe('room', { after: 'start' }).on('message', (message) => seen.push(message.data));
+    await until(() => seen.length === 2, 'both messages');
+    t.true(seen[1] === large);
+
+    await t.throwsAsync(runOld('start', '--port', '0', '--seed', withDefault.url), {
+      message: /messages above 64 KiB/,
+    });
+    const backup = join(folder, 'backup');
+    t.like(await run(['backup', backup, '--node', node.url]), { code: 0 });
+    await t.throwsAsync(runOld('restore', backup, '--data', join(folder, 'data')), { message: /in format 6/ });
+    await withDefault.close({ drain: false });
+    await t.throwsAsync(createNode({ port: 0, data }), { message: /in format 6/ });
+  },
+);
+
+// groups came with wire version 3
+for (const release of RELEASES.filter(({ wire }) => wire >= 3)) {
+  testWithHistory(`a node of ${release.commit} takes over the group of today's single node`, async (t) => {
+    const { createNode } = await load<typeof currentEntry>(release, 'index.js');
+    const node = await startNode(t);
+    const done: unknown[] = [];
+    const worker = node.consume('work', { match: 'job:*' }, ({ data }) => void done.push(data));
+    await worker.ready();
+    await node.publish('job:1', 'finished');
+    await until(() => done.length > 0, 'the first job');
+    await worker.close();
+    await node.publish('job:1', 'waiting');
+    const old = await createNode({ port: 0, seeds: [node.url] });
+    t.teardown(() => old.close({ drain: false }));
+    await node.close();
+    const { body } = await call(old, '/v1/groups/work/next', { method: 'POST' });
+    t.deepEqual(
+      body.messages.map(({ data }: { data: unknown }) => data),
+      ['waiting'],
+    );
+  });
+}
 
 const WAY_TO_UPGRADE = 'upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first';
 

@@ -8,7 +8,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Client, connect, publisher } from '../../lib/client/index.js';
-import { VERSION } from '../../lib/node/version.js';
+import { VERSION } from '../../lib/node/process/version.js';
 import { ROOT } from '../architecture/sources.js';
 import { type Running, run, start } from '../cli/running.js';
 import { call, post } from '../node/running.js';

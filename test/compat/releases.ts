@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from '../architecture/sources.js';
+import { followMovedModules } from './moved-modules.js';
 
 export interface Release {
   readonly commit: string;
@@ -22,6 +23,7 @@ export const RELEASES: readonly Release[] = [
   { commit: '532e2758', version: '1.0.0-rc.1', format: 2, wire: 1 },
   { commit: '9ae78eb6', version: '1.0.0-rc.2', format: 3, wire: 2 },
   { commit: 'b7056732', version: '1.0.0-rc.3', format: 4, wire: 3 },
+  { commit: '5d5625b9', version: '1.0.0-rc.4', format: 5, wire: 4 },
 ];
 
 export const LAST_RELEASE = RELEASES.at(-1)!;
@@ -45,8 +47,7 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   await mkdir(CACHE, { recursive: true });
   const folder = await mkdtemp(`${built}-`);
   try {
-    await run('git', ['archive', '--output', join(folder, 'sources.tar'), commit], { cwd: ROOT });
-    await run('tar', ['-xf', 'sources.tar'], { cwd: folder });
+    await extract(commit, folder);
     // up to 1.0.0-rc.1 the scripts were a part of lib
     const scripts = existsSync(join(folder, 'scripts')) ? 'scripts' : 'lib/build';
     await compile(folder, ['lib', scripts]);
@@ -62,6 +63,22 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+/** Puts the tests and examples of a release into an empty folder, with today's library and Python client in place of its own. */
+export async function buildTestsOf({ commit }: Release, folder: string): Promise<void> {
+  await extract(commit, folder);
+  await compile(folder, ['test/**/*.ts', 'bench', 'examples/**/*.ts']);
+  await followMovedModules(join(folder, 'dist'));
+  for (const path of ['node_modules', 'package.json', 'dist/lib', 'examples/python']) {
+    await rm(join(folder, path), { force: true, recursive: true });
+    await symlink(join(ROOT, path), join(folder, path));
+  }
+}
+
+async function extract(commit: string, folder: string): Promise<void> {
+  await run('git', ['archive', '--output', join(folder, 'sources.tar'), commit], { cwd: ROOT });
+  await run('tar', ['-xf', 'sources.tar'], { cwd: folder });
 }
 
 /** Compiles the sources in the `parts` of `folder` into its `dist`. */

@@ -13,7 +13,7 @@ import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { readEnvironment } from '../../lib/config/resolve.js';
 import { Core } from '../../lib/core/core.js';
-import { coreOptions } from '../../lib/node/core-options.js';
+import { coreOptions } from '../../lib/node/lifecycle/core-options.js';
 import { Node } from '../../lib/node/node.js';
 import { ROOT } from '../architecture/sources.js';
 import { call, post } from '../node/running.js';

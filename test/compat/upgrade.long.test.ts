@@ -9,7 +9,7 @@ import type { TortureNode } from '../../bench/torture/harness/node-process.js';
 import type { TortureTestbed } from '../../bench/torture/harness/testbed.js';
 import { mixedPublishers, mixedReaders, rooms } from '../../bench/torture/users.js';
 import * as currentLibrary from '../../lib/client/index.js';
-import { VERSION } from '../../lib/node/version.js';
+import { VERSION } from '../../lib/node/process/version.js';
 import { run } from '../cli/running.js';
 import { call, post, startNode } from '../node/running.js';
 import { openTestbed, PATIENCE_MS } from '../process/started.js';
@@ -148,8 +148,8 @@ async function startLoad(t: ExecutionContext, testbed: TortureTestbed): Promise<
 
 /** No node has taken a frame of the other release for a violation, or has failed to handle one. */
 async function assertNoAlarm(t: ExecutionContext, node: TortureNode): Promise<void> {
-  // a stall only says that this machine is busy
-  const alarms = node.log.filter((line) => /alarm/i.test(line) && !line.includes('stalled'));
+  // a stall or a slow fsync only says that this machine is busy
+  const alarms = node.log.filter((line) => /alarm/i.test(line) && !/stalled|fsync in .* has not finished/.test(line));
   t.deepEqual(alarms, []);
   t.regex((await call(node, '/metrics')).body, /^halod_internal_errors_total 0$/m);
 }

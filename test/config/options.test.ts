@@ -7,8 +7,8 @@ import { completeOptions } from '../../lib/config/complete.js';
 import { DEFAULTS, environmentName, OPTIONS, OptionError } from '../../lib/config/options.js';
 import { resolveOptions } from '../../lib/config/resolve.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
-import { coreOptions } from '../../lib/node/core-options.js';
-import type { Identity } from '../../lib/node/identity.js';
+import { coreOptions } from '../../lib/node/lifecycle/core-options.js';
+import type { Identity } from '../../lib/node/peers/identity.js';
 
 const resolve = (flags: Record<string, unknown>, environment: Record<string, string> = {}, configFile?: string) =>
   resolveOptions({ flags: new Map(Object.entries(flags)), environment, configFile });

@@ -11,9 +11,9 @@ import type { NodeOptions } from '../../lib/config/options.js';
 import { resolveOptions } from '../../lib/config/resolve.js';
 import { decodeText, LineDecoder } from '../../lib/config/text.js';
 import { readTime } from '../../lib/config/time.js';
-import { Certificate } from '../../lib/node/tls/certificate.js';
+import { Certificate } from '../../lib/node/process/tls/certificate.js';
 import { testWithOpenssl } from '../needs.js';
-import { Authority } from '../node/tls/certificates.js';
+import { Authority } from '../node/process/tls/certificates.js';
 
 const ENCODINGS: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(text),

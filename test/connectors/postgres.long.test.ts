@@ -6,7 +6,7 @@ import { freePort } from '../../bench/harness/servers.js';
 import { insert, QUEUES } from '../../bench/sources/queues.js';
 import { startPgBouncer } from '../../bench/sources/servers.js';
 import { until } from '../../bench/torture/harness/cluster.js';
-import { Authority } from '../node/tls/certificates.js';
+import { Authority } from '../node/process/tls/certificates.js';
 import { numbers, orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
 import { Relay } from './relay.js';
 

@@ -8,7 +8,7 @@ import { TortureCluster, until } from '../../bench/torture/harness/cluster.js';
 import { LoopbackNetwork } from '../../bench/torture/harness/network.js';
 import { connect } from '../../lib/client/index.js';
 import type { SourceOptions } from '../../lib/index.js';
-import type { SourceStatus } from '../../lib/node/sources/status.js';
+import type { SourceStatus } from '../../lib/node/services/sources/status.js';
 import { buildRelease, isInCheckout, RELEASES } from '../compat/releases.js';
 import { testsThatNeed } from '../needs.js';
 
@@ -128,6 +128,13 @@ export function testAsEverySource(queue: () => TestedQueue): void {
       await reading.statusWhen(({ skipped }) => skipped === 50);
     },
   );
+
+  testWithServers('an entry may be as large as --message-size', async (t) => {
+    const reading = await Reading.start(t, await queue().create('sized'), { flags: ['--message-size', '500kB'] });
+    await queue().write('sized', [{ to: 0, n: 1, text: 'x'.repeat(500_000) }]);
+    await queue().write('sized', [{ to: 0, n: 2, text: 'x'.repeat(499_000) }]);
+    t.deepEqual(await reading.upTo(2), [2]);
+  });
 
   testsThatNeed(ARE_INSTALLED && isInCheckout(RC_2), `${HOW_TO_INSTALL}, in a full clone`)(
     'a position of 1.0.0-rc.2 is continued',

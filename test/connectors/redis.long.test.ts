@@ -7,7 +7,7 @@ import { freePort } from '../../bench/harness/servers.js';
 import { QUEUES, RedisQueue } from '../../bench/sources/queues.js';
 import { startRedis } from '../../bench/sources/servers.js';
 import { until } from '../../bench/torture/harness/cluster.js';
-import { Authority } from '../node/tls/certificates.js';
+import { Authority } from '../node/process/tls/certificates.js';
 import { NO_HISTORY, numbers, orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
 import { Relay } from './relay.js';
 

@@ -101,6 +101,9 @@ testWithChromium('the console asks for the API key, and asks again before it cha
   await page.getByText('This cluster needs its API key').waitFor();
   t.deepEqual(await offScreen(page, '#key input, #key button'), []);
   await page.keyboard.type('open sesame\n');
+  await page.click('#change-key');
+  await page.getByText('This cluster needs its API key').waitFor();
+  await page.keyboard.type('open sesame\n');
   await page.locator('#facts a', { hasText: 'ann' }).waitFor();
   t.deepEqual((await node.users()).problems, []);
   const act = async (form: string, outcome: string): Promise<void> => {

@@ -5,6 +5,7 @@
 
 import type { Session } from '../../lib/core/clients/session/session.js';
 import type { SessionSink } from '../../lib/core/clients/session/types.js';
+import { labelledVersion } from '../../lib/core/cluster/membership/deployment-label.js';
 import type { SavedMembership } from '../../lib/core/cluster/membership/memory.js';
 import { type MembershipTiming, TIMINGS } from '../../lib/core/cluster/membership/options.js';
 import type { ScalingOptions } from '../../lib/core/cluster/scaling/options.js';
@@ -80,6 +81,7 @@ export class TestCluster {
   jitterMs = 0;
   readonly #random: SeededRandom;
   readonly #links = new Set<string>();
+  readonly #vanished = new Set<TestNode | undefined>();
   readonly #cut = new Set<string>();
   /** When the last frame arrives, by sender and receiver. */
   readonly #arrivals = new Map<string, number>();
@@ -125,6 +127,7 @@ export class TestCluster {
       timing?: MembershipTiming;
       weight?: number;
       zone?: string;
+      deployment?: string;
       sessionsPerSecond?: number;
       clientsMax?: number;
       drainTimeoutMs?: number;
@@ -156,7 +159,7 @@ export class TestCluster {
           url,
           weight: options.weight ?? 1,
           zone: options.zone ?? '',
-          version: '0',
+          version: labelledVersion('0', options.deployment ?? ''),
           seeds: (options.seeds ?? []).map((i) => this.nodes[i]!.url),
           timing: options.timing ?? TIMINGS.local,
         },
@@ -217,6 +220,12 @@ export class TestCluster {
   kill(node: TestNode): void {
     node.alive = false;
     for (const other of this.nodes) if (other !== node) this.breakLink(node, other);
+  }
+
+  /** Ends a node without closing its links. Its address answers nothing from then on. */
+  vanish(node: TestNode): void {
+    node.alive = false;
+    this.#vanished.add(node);
   }
 
   /** Breaks the link between two nodes, and prevents a new one until `heal`. */
@@ -373,9 +382,9 @@ export class TestCluster {
         const backlog = this.#backlogs.get(self()) ?? (other && this.#backlogs.get(other));
         if (backlog) return void backlog.push(() => open(url));
         if (!reachable) {
-          self().core.onDialFailed(url, 'refused', this.now);
-          if (other !== undefined && !this.dropsFramesSilently)
-            self().core.onLinkDown(other.core.id, 'refused', this.now);
+          const why = this.#vanished.has(other) ? 'timeout' : 'refused';
+          self().core.onDialFailed(url, why, this.now);
+          if (other !== undefined && !this.dropsFramesSilently) self().core.onLinkDown(other.core.id, why, this.now);
           return;
         }
         if (other === self() || this.#links.has(linkKey(index, other.index))) return;

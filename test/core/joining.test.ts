@@ -20,7 +20,8 @@ test('a joining node waits for every live member, also before it has adopted a t
     onGap: () => undefined,
   });
   const copies = new Copies(CHANNELS_DEFAULTS, { id: self, generation: 1 }, HEALTHY_PEERS);
-  const handover = new Handover(store, copies, ports.slices, ports.timeAt);
+  const refill = { isBusy: false, progressAt: 0, beginBeforeJoin: () => undefined, hasLastCompleteCopy: () => false };
+  const handover = new Handover(store, copies, refill, ports.slices, ports.timeAt);
   const members = [self, a, b, failed].map((id) => ({ id, weight: 1, zone: '', live: id !== failed }));
   handover.prepare(buildTable({ slots: 16, copies: 3, loadTolerance: 0 }, members), 0);
   for (const id of [a, b]) {

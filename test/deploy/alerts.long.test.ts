@@ -8,8 +8,8 @@ import type { ExecutionContext } from 'ava';
 import { MiB } from '../../lib/config/kinds.js';
 import type { Node } from '../../lib/node/node.js';
 import { findProgram, testsThatNeed } from '../needs.js';
+import { Authority } from '../node/process/tls/certificates.js';
 import { call, startCluster, startNode, until } from '../node/running.js';
-import { Authority } from '../node/tls/certificates.js';
 
 const test = testsThatNeed(
   findProgram('promtool') && findProgram('openssl'),
@@ -137,6 +137,14 @@ test('a full memory raises the alert for eviction, and the one for lost work onl
   t.deepEqual(await flood('room'), ['Evicting']);
   const alerts = await flood('order');
   for (const alert of ['GroupLostWork', 'GroupNearlyFull']) t.true(alerts.includes(alert), alert);
+});
+
+test('a node that alone is short of memory raises the alert for an incomplete copy', async (t) => {
+  const large = await startNode(t, {});
+  const small = await startNode(t, { seeds: [large.url], historyMemory: 16 * MiB });
+  for (let i = 0; i < 400; i++) await large.publish(`room:${i % 100}`, 'x'.repeat(50_000));
+  await until(() => small.core.channels.stats().incompleteSlots > 0, 'an incomplete slot');
+  t.true((await firing(t, await scrape([large, small]))).includes('CopyIncomplete'));
 });
 
 test('an fsync that never ends raises an alert', async (t) => {

@@ -9,7 +9,19 @@ const FOLDER = 'examples/deploy';
 /** Lines with commands of other programs, whose options are not checked. */
 const OTHER_COMMANDS = /^.*(?:npm|caddy,) .*$/gm;
 /** Options of other programs, and of `halod` commands other than `start`. */
-const OTHER_OPTIONS = ['detach', 'scale', 'now', 'set', 'init', 'time', 'interval', 'timeout', 'start-period', 'from'];
+const OTHER_OPTIONS = [
+  'platform',
+  'detach',
+  'scale',
+  'now',
+  'set',
+  'init',
+  'time',
+  'interval',
+  'timeout',
+  'start-period',
+  'from',
+];
 
 test('every option and variable in the files exists', async (t) => {
   const flags = new Set([...optionNames(), ...OPTIONS.map(({ name }) => `no-${name}`)]);
@@ -29,4 +41,10 @@ test('every option and variable in the files exists', async (t) => {
     }
   }
   t.deepEqual(unknown, []);
+});
+
+test('every `helm upgrade` in the manual keeps the earlier values', async (t) => {
+  const commands = (await readFile('docs/kubernetes.md', 'utf8')).match(/^helm upgrade .*/gm)!;
+  t.regex(commands.join(), /image\.tag/);
+  for (const command of commands) t.regex(command, /reuse-values| -f /);
 });

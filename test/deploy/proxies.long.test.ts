@@ -38,7 +38,11 @@ for (const proxy of [NGINX, CADDY]) {
   testIfInstalled(
     `${proxy.program} forwards messages to streams and WebSockets without buffering, and blocks the private paths`,
     async (t) => {
-      const site = await startProxy(t, proxy, await startCluster(t, 2, { relay: true, trustProxy: ['loopback'] }));
+      const site = await startProxy(
+        t,
+        proxy,
+        await startCluster(t, 2, { relay: true, insecure: true, trustProxy: ['loopback'] }),
+      );
       const stream = await TestStream.open(t, `${site.url}/v1/subscribe?channel=room:1`, {
         accept: 'text/event-stream',
       });
@@ -57,14 +61,18 @@ for (const proxy of [NGINX, CADDY]) {
   testIfInstalled(
     `while a node leaves, publishes that are retried through ${proxy.program} with the same id are stored only once`,
     async (t) => {
-      const nodes = await startCluster(t, 3, { ...KEEPING_ALL, relay: true, trustProxy: ['loopback'] });
+      const nodes = await startCluster(t, 3, { ...KEEPING_ALL, relay: true, insecure: true, trustProxy: ['loopback'] });
       const site = await startProxy(t, proxy, nodes);
       const ids: string[] = [];
       const publish = async (): Promise<void> => {
         const id = `m${ids.length}`;
         ids.push(id);
         // a proxy answers 502 to a publish that reached the node just when it stopped
-        while ((await post(site, '/v1/publish', { channel: 'room:1', data: 'hi', id })).status !== 200);
+        for (
+          let left = 10_000;
+          (await post(site, '/v1/publish', { channel: 'room:1', data: 'hi', id })).status !== 200;
+        )
+          if (left-- === 0) throw new Error(`${id} is refused every time`);
       };
       let isGone = false;
       const closed = nodes[2]!.close().then(() => {

@@ -1,8 +1,8 @@
 /** The committed OpenAPI document, and the page of the manual that is made from it and from the routes' permissions. */
-import { CALL_TEXTS } from '../../lib/node/http/call-texts.js';
-import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from '../../lib/node/http/calls.js';
-import { type OpenApiContent, type OpenApiParameter, openApiOf } from '../../lib/node/http/openapi.js';
-import { type HttpRoute, ROUTES } from '../../lib/node/http/routes.js';
+import { CALL_TEXTS } from '../../lib/node/entrances/routes/call-texts.js';
+import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from '../../lib/node/entrances/routes/calls.js';
+import { type OpenApiContent, type OpenApiParameter, openApiOf } from '../../lib/node/entrances/routes/openapi.js';
+import { type HttpRoute, ROUTES } from '../../lib/node/entrances/routes/routes.js';
 
 /** The parts of JSON Schema that the document uses. */
 interface Shape {
@@ -32,7 +32,7 @@ function page(): string[] {
   const tags = [...new Set(names.map((name) => CALL_TEXTS[name].tag))];
   return [
     '# HTTP API reference',
-    '<!-- `npm run docs` writes this page from lib/node/http/calls.ts and call-texts.ts. -->',
+    '<!-- `npm run docs` writes this page from lib/node/entrances/routes/calls.ts and call-texts.ts. -->',
     'This page describes every HTTP call. It is made from the OpenAPI document, which is `docs/openapi.json` in the repository and `/v1/openapi.json` on every node. You can import that into an API client or a code generator. For examples, read [the HTTP guide](../http.md). Other pages list [the error codes](../errors.md), and [the events of streams and WebSockets](../protocol.md).',
     `Jump to ${tags.map(linkTo).join(', ')}.`,
     '## Conventions',

@@ -67,10 +67,15 @@ function anchorsOf(page: string): string[] {
   });
 }
 
-test('the index links to every page of the manual', (t) => {
-  const manual = [...pages.keys()].filter((path) => path.startsWith('docs/') && path !== 'docs/README.md');
+test('every page is in the index for users or in the one for contributors', (t) => {
+  const indexes = ['docs/README.md', 'docs/design/README.md'];
+  const listed = indexes.flatMap((index) => [index, ...filesLinkedFrom(index)]);
   t.deepEqual(
-    manual.filter((path) => !pages.get('docs/README.md')!.includes(`](${path.slice('docs/'.length)})`)),
+    [...pages.keys()].filter((path) => path.startsWith('docs/') && !listed.includes(path)),
     [],
   );
 });
+
+function filesLinkedFrom(page: string): string[] {
+  return Array.from(pages.get(page)!.matchAll(/\]\(([^)#]+)/g), ([, file]) => posix.join(posix.dirname(page), file!));
+}

@@ -3,9 +3,9 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ROOT } from '../architecture/sources.js';
 
-/** The text of each page in the root and in `docs`, by its path from the root. */
+/** The text of each page in the root, `docs` and `bench`, by its path from the root. */
 export async function readPages(): Promise<Map<string, string>> {
-  const paths = [...(await readdir(ROOT)), ...(await filesBelow('docs'))];
+  const paths = [...(await readdir(ROOT)), ...(await filesBelow('docs')), 'bench/README.md'];
   const pages = new Map<string, string>();
   for (const path of paths.filter((path) => path.endsWith('.md')))
     pages.set(path, await readFile(join(ROOT, path), 'utf8'));

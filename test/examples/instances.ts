@@ -15,22 +15,28 @@ export interface Instance {
 }
 
 /** `example` is the name of its folder. */
-export async function startInstances(t: ExecutionContext, example: string, count = 3): Promise<Instance[]> {
+export function startInstances(t: ExecutionContext, example: string, count = 3): Promise<Instance[]> {
   const server = fileURLToPath(new URL(`../../examples/${example}/server.js`, import.meta.url));
+  return startServers(t, [process.execPath, server], count);
+}
+
+type Command = readonly [node: string, program: string];
+
+export async function startServers(t: ExecutionContext, server: Command, count: number): Promise<Instance[]> {
   const first = await start(t, server, []);
   const instances = [first, ...(await Promise.all(Array.from({ length: count - 1 }, () => start(t, server, [first]))))];
   await untilConnected(instances);
   return instances;
 }
 
-async function start(t: ExecutionContext, server: string, seeds: readonly Instance[]): Promise<Instance> {
+async function start(t: ExecutionContext, [node, server]: Command, seeds: readonly Instance[]): Promise<Instance> {
   const env = {
     PORT: '0',
     HALOD_API_KEY: KEY,
     HALOD_CLUSTER_SECRET: 'the cluster secret of this test',
     HALOD_SEED: seeds.map(({ port }) => `127.0.0.1:${port}`).join(),
   };
-  const child = spawn(process.execPath, [server], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(node, [server], { env, stdio: ['ignore', 'pipe', 'inherit'] });
   t.teardown(() => child.kill('SIGKILL'));
   const [line] = await within(once(child.stdout, 'data'), 'the URL', PATIENCE_MS);
   return { process: child, port: Number(new URL(String(line).trim()).port) };

@@ -1,13 +1,16 @@
-/** Runs programs that use the Python client. */
+/** Runs programs that use the Python client, for tests that several languages share. Its own tests are in test/python. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { ExecutionContext } from 'ava';
 import { ROOT } from '../architecture/sources.js';
 import { within } from '../node/running.js';
 
-export const CLIENT_FOLDER = join(ROOT, 'examples/python');
+const CLIENT_FOLDER = join(ROOT, 'examples/python');
+/** It has httpx once `test/python/install` has run. Otherwise the client uses urllib. */
+const WITH_HTTPX = join(ROOT, 'node_modules/.python/bin/python');
 
 /** `take` reads some messages, and `raised` returns the error of a call. */
 const PRELUDE = `
@@ -38,8 +41,13 @@ export function python(
   code: string,
   folder = CLIENT_FOLDER,
 ): PythonProgram {
-  const child = spawn('python3', ['-u', '-c', PRELUDE + code, ...urls], {
-    env: { ...process.env, PYTHONPATH: folder, PYTHONDONTWRITEBYTECODE: '1' },
+  const child = spawn(existsSync(WITH_HTTPX) ? WITH_HTTPX : 'python3', ['-u', '-c', PRELUDE + code, ...urls], {
+    env: {
+      ...process.env,
+      PYTHONPATH: folder,
+      PYTHONDONTWRITEBYTECODE: '',
+      PYTHONPYCACHEPREFIX: join(ROOT, 'node_modules/.cache/python'),
+    },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const closed = once(child, 'close');

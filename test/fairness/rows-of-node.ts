@@ -8,12 +8,12 @@ import { SignJWT } from 'jose';
 import { LIMITS } from '../../lib/base/limits.js';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
+import { AuthService } from '../../lib/node/access/auth/auth-service.js';
+import { PublishHook } from '../../lib/node/access/auth/publish-hook.js';
+import { UserLog } from '../../lib/node/access/logs/user-log.js';
 import { Webhooks } from '../../lib/node/app/webhooks.js';
-import { AuthService } from '../../lib/node/auth/auth-service.js';
-import { PublishHook } from '../../lib/node/auth/publish-hook.js';
-import { UserLog } from '../../lib/node/inspection/user-log.js';
-import { Stats } from '../../lib/node/stats.js';
-import { ClientBacklogs } from '../../lib/node/transports/backlog.js';
+import { ClientBacklogs } from '../../lib/node/entrances/connections/backlog.js';
+import { Stats } from '../../lib/node/process/stats.js';
 import { call, post, startNode, TestSocket, until } from '../node/running.js';
 import { lowered, type StoreRow, servedBy, servedLaterBy, times } from './row.js';
 

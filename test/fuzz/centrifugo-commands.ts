@@ -1,6 +1,6 @@
 /** Commands of Centrifugo's clients, made from the schema of the protocol, with most fields valid and some not. */
-import { writeProtobuf } from '../../lib/node/protocols/centrifugo/protobuf.js';
-import { COMMAND, type FieldType, type MessageSchema } from '../../lib/node/protocols/centrifugo/schema.js';
+import { writeProtobuf } from '../../lib/node/entrances/protocols/centrifugo/protobuf.js';
+import { COMMAND, type FieldType, type MessageSchema } from '../../lib/node/entrances/protocols/centrifugo/schema.js';
 import { channel } from './messages.js';
 import { jsonOf, type Values } from './values.js';
 import type { FuzzedProtocol } from './websocket-target.js';

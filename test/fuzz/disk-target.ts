@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { headerOf } from '../../lib/node/store/header.js';
-import { frameOf, recordsOf } from '../../lib/node/store/records.js';
+import { headerOf } from '../../lib/node/disk/header.js';
+import { frameOf, recordsOf } from '../../lib/node/disk/records.js';
 import { TestCluster } from '../core/cluster.js';
 import { mutateBytes } from '../core/mutations.js';
 import type { SeededRandom } from '../sim/world-random.js';

@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { Core } from '../../lib/core/core.js';
-import { coreOptions } from '../../lib/node/core-options.js';
+import { coreOptions } from '../../lib/node/lifecycle/core-options.js';
 import { Node } from '../../lib/node/node.js';
 
 export function startWithoutWaiting(t: ExecutionContext, options: GivenOptions): { node: Node; warnings: string[] } {

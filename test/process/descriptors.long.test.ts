@@ -11,7 +11,8 @@ import { until, viewOf } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
 import { PATIENCE_MS } from './started.js';
 
-const DESCRIPTORS_MAX = 200;
+/** Node.js opens about 200 files at once while it imports halod. */
+const DESCRIPTORS_MAX = 256;
 /** A prefix for a node's command that sets this limit. */
 const LIMITING_SHELL = ['sh', '-c', `ulimit -n ${DESCRIPTORS_MAX}; exec "$@"`, 'sh'];
 

@@ -7,10 +7,10 @@ import { WebSocket } from 'ws';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
 import type { ClusterInfo } from '../../lib/core/cluster/cluster-info.js';
-import { connectionLimits } from '../../lib/node/limits/descriptors.js';
+import { connectionLimits } from '../../lib/node/process/net/descriptors.js';
 import { PATIENCE_MS } from './started.js';
 
-const DESCRIPTORS = 200;
+const DESCRIPTORS = 256;
 const ROOM = connectionLimits(DESCRIPTORS).clients;
 const KEY = 'key-of-the-app-in-this-test';
 const AS_APP = { authorization: `Bearer ${KEY}` };

@@ -42,7 +42,7 @@ export async function withEdit<M, T>(edits: Edit | readonly Edit[], module: stri
   const urlOf = (path: string) => pathToFileURL(copies.has(path) ? join(folder, relative(DIST, path)) : path);
   try {
     await writeFile(join(folder, 'package.json'), '{"type":"module"}');
-    await symlink(NODE_MODULES, join(folder, 'node_modules'));
+    await symlink(NODE_MODULES, join(folder, 'node_modules'), 'junction');
     for (const [path, code] of copies) {
       const linked = code.replace(RELATIVE_IMPORT, (_, imported) => `"${urlOf(join(dirname(path), imported))}"`);
       await mkdir(new URL('.', urlOf(path)), { recursive: true });

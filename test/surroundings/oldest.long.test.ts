@@ -1,5 +1,5 @@
 /**
- * The tests of the adapters, the React hooks and the sources, with the lowest versions that package.json allows. Elsewhere they
+ * The tests of the adapters, the hooks and the sources, with the lowest versions that halod supports. Elsewhere they
  * run with the newest.
  */
 import { execFile } from 'node:child_process';
@@ -15,6 +15,7 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { streamStore } from '../../lib/adapters/resumable-stream/index.js';
 import { createAdapter } from '../../lib/adapters/socket.io/index.js';
+import { LIBRARY_RANGES } from '../../lib/libraries/versions.js';
 import { client } from '../adapters/socket-io-servers.js';
 import { ROOT } from '../architecture/sources.js';
 import { testsThatNeed } from '../needs.js';
@@ -32,7 +33,7 @@ const requireOldest = createRequire(join(OLDEST, 'package.json'));
 
 type Versions = Record<string, string>;
 
-async function packageIn(folder: string): Promise<Record<'dependencies' | 'peerDependencies', Versions>> {
+async function packageIn(folder: string): Promise<Record<'dependencies', Versions>> {
   return JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
 }
 
@@ -45,12 +46,12 @@ function lowestOf(range: string): string {
 /** Its lowest version is also the one that all other tests run. */
 const KAFKA = '@platformatic/kafka';
 
-test('the versions under test are the lowest that package.json allows', async (t) => {
+test('the versions under test are the lowest that halod supports', async (t) => {
   const [halod, oldest] = await Promise.all([packageIn(ROOT), packageIn(OLDEST)]);
-  const ranges = { ...halod.dependencies, ...halod.peerDependencies };
+  const ranges: Versions = { ...halod.dependencies, ...LIBRARY_RANGES, react: '>=18' };
   const { version } = JSON.parse(await readFile(join(ROOT, 'node_modules', KAFKA, 'package.json'), 'utf8'));
   const tested: Versions = { [KAFKA]: version, ...oldest.dependencies };
-  for (const name of [...Object.keys(halod.peerDependencies), ...DEPENDENCIES])
+  for (const name of [...Object.keys(LIBRARY_RANGES), 'react', ...DEPENDENCIES])
     t.is(tested[name], lowestOf(ranges[name]!), name);
 });
 
@@ -85,9 +86,13 @@ async function runWithOldest(t: ExecutionContext, args: readonly string[]): Prom
   return stdout;
 }
 
-testWithOldest('the tests of the adapters and of the React hooks pass with the lowest versions', async (t) => {
-  const stdout = await runWithOldest(t, ['dist/test/{adapters,react}/*.test.js', '!**/*.long.test.js']);
-  for (const file of ['socket-io', 'graphql', 'crossws', 'hocuspocus', 'opentelemetry', 'react'])
+testWithOldest('the tests of the adapters and of the hooks pass with the lowest versions', async (t) => {
+  const stdout = await runWithOldest(t, [
+    'dist/test/{adapters,react}/*.test.js',
+    'dist/test/views/situations.test.js',
+    '!**/*.long.test.js',
+  ]);
+  for (const file of ['socket-io', 'graphql', 'crossws', 'hocuspocus', 'opentelemetry', 'react', 'Vue', 'Svelte'])
     t.regex(stdout, new RegExp(`^ok .*${file}`, 'm'));
 });
 

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { build } from 'esbuild';
+import { jwtVerify } from 'jose';
 import { WebSocket } from 'ws';
 import { ROOT } from '../architecture/sources.js';
 import { testsThatNeed } from '../needs.js';
@@ -45,9 +46,19 @@ for (const [name, command] of Object.entries(RUNTIMES)) {
     for (const file of ['app.mjs', 'app.cjs']) t.is(await run(folder, ...command, file), APP_RESULT);
   });
 
+  if (name.includes('Node')) {
+    runtimeTest(`a node loads with require in ${name}, and serves a client`, async (t) => {
+      const program = `${APP} require('halod').createNode({ port: 0 }).then(async (node) => {
+        console.log(await app(require('halod/client'), node.url));
+        await node.close({ drain: false });
+      });`;
+      t.is(await run(ROOT, ...command, '--eval', program), APP_RESULT);
+    });
+  }
+
   runtimeTest(`a bundle makes a node's key in ${name}, reads it again, and signs with it`, async (t) => {
     const folder = await project(t, {
-      'key.mjs': `import { loadIdentity, verifySignature } from ${JSON.stringify(join(ROOT, 'dist/lib/node/identity.js'))};
+      'key.mjs': `import { loadIdentity, verifySignature } from ${JSON.stringify(join(ROOT, 'dist/lib/node/peers/identity.js'))};
         const files = { data: '', keyFile: 'node.key' };
         const [made, read] = [await loadIdentity(files), await loadIdentity(files)];
         console.log(String(verifySignature(made.publicKey, made.publicKey, read.sign(made.publicKey))));`,
@@ -69,7 +80,7 @@ test.serial('a server that is bundled into one file publishes with its API key',
   const bundles = {
     'esm.mjs': { format: 'esm' },
     'cjs.cjs': { format: 'cjs' },
-    'no-ws.mjs': { format: 'esm', external: ['ws'] as string[] },
+    'no-ws.mjs': { format: 'esm', external: ['#ws'] as string[] },
   } as const;
   for (const [outfile, options] of Object.entries(bundles)) {
     await build({
@@ -85,11 +96,15 @@ test.serial('a server that is bundled into one file publishes with its API key',
   for (const file of Object.keys(bundles)) t.is(await run(folder, process.execPath, file), APP_RESULT, file);
 });
 
-toolTest('the client works in a Cloudflare worker, with and without an API key', async (t) => {
+toolTest('a Cloudflare worker signs a token, and runs the client with and without an API key', async (t) => {
   const [open, keyed] = [await startNode(t), await startNode(t, [API_KEY])];
   const folder = await project(t, {
     'worker.js': `import * as halod from 'halod/client'; ${APP}
-      export default { fetch: async () => new Response(await app(halod, '${open}') + await app(halod, '${keyed}', { apiKey: '${API_KEY}' })) };`,
+      import { createToken } from 'halod/token';
+      export default { fetch: async () => new Response(
+        await app(halod, '${open}') + await app(halod, '${keyed}', { apiKey: '${API_KEY}' }),
+        { headers: { token: await createToken({ user: 'alice', secret: '${API_KEY}', info: 'ü', expires: '1h' }) } },
+      ) };`,
     'config.capnp': `using Workerd = import "/workerd/workerd.capnp";
       const config :Workerd.Config = (
         services = [
@@ -107,6 +122,7 @@ toolTest('the client works in a Cloudflare worker, with and without an API key',
     bundle: true,
     format: 'esm',
     conditions,
+    nodePaths: [join(ROOT, 'node_modules')],
   });
   const args = ['serve', 'config.capnp', '--control-fd=1'];
   const workerd = spawn(join(TOOLS, '@cloudflare/workerd-linux-64/bin/workerd'), args, {
@@ -116,7 +132,9 @@ toolTest('the client works in a Cloudflare worker, with and without an API key',
   t.teardown(() => workerd.kill('SIGKILL'));
   const { value } = await workerd.stdout[Symbol.asyncIterator]().next();
   const { port } = JSON.parse(String(value)) as { port: number };
-  t.is(await (await fetch(`http://127.0.0.1:${port}`)).text(), APP_RESULT + APP_RESULT);
+  const response = await fetch(`http://127.0.0.1:${port}`);
+  t.is(await response.text(), APP_RESULT + APP_RESULT);
+  t.like((await jwtVerify(response.headers.get('token')!, Buffer.from(API_KEY))).payload, { sub: 'alice', info: 'ü' });
 });
 
 for (const environment of ['jsdom', 'node']) {

@@ -9,7 +9,7 @@ import { environment } from '../package/packed.js';
 
 /** A block of code, and the file that it belongs to if the text before it ends with "`name`:". */
 const BLOCK = /(?:`([\w./]+)`:\n\n)?^```(\w+)\n(.*?)^```/gms;
-const STARTS_SERVER = /^npx tsx /;
+const STARTS_SERVER = /^npx (tsx|halod) /;
 /** Stands in the page for the process id that the first server has printed. */
 const EXAMPLE_PID = '12345';
 const env = { ...environment, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
@@ -31,6 +31,11 @@ export class Walkthrough {
   /** The working directory, which a `cd` in the page changes. */
   get folder(): string {
     return this.#folder;
+  }
+
+  /** The first output of the command that was started last. */
+  get lastPrinted(): Promise<string> {
+    return this.#servers.at(-1)!.printed;
   }
 
   async follow(markdown: string): Promise<void> {

@@ -11,10 +11,13 @@ const CHANNELS = `
     'chat:*': { schema: z.object({ text: z.string() }), history: 50 },
     'answer:*': { schema: z.string() },
     'team:*:due': { schema: z.object({ at: z.string().transform((text) => new Date(text)) }) },
+    trip: { schema: z.object({ at: z.coerce.date<Date>(), to: z.tuple([z.number(), z.string()]) }) },
     tagged: { schema: z.object({ tags: z.array(z.string()).default([]) }) },
     '@*': { schema: z.boolean() },
   };
-  export interface Tree { children: Tree[]; at: [number, number] }
+  export interface Tree { children: Tree[]; at: [number, number]; list: List; markup: Markup }
+  type List = [number, List | null];
+  type Markup = string | [string, ...Markup[]];
   declare module 'halod/client' {
     interface Register { channels: typeof channels & { tree: { schema: Tree }; level: { schema: 'low' | 'high' } } }
   }`;
@@ -23,6 +26,9 @@ const GIVEN = `
   import { createNode, type Node } from 'halod';
   import { type Client, connect, type Message, type Publisher, type Subscription } from 'halod/client';
   import { useChannel, useChannelState, useClient, useMessages, usePresence, useStream } from 'halod/react';
+  import * as svelte from 'halod/svelte';
+  import * as vue from 'halod/vue';
+  import { computed, h, ref } from 'vue';
   declare const node: Node, client: Client, app: Publisher, id: string, n: number, maybe: boolean;
   type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? [] : [wrong: never];
   declare function is<Expected>(): <Actual>(value: Actual, ...check: Same<Actual, Expected>) => void;
@@ -47,6 +53,7 @@ const PUBLISHING = ['node', 'client', 'app', 'useClient()'].map(
   ✗ ${sender}.publish('chat:1', 'why', { end: true });
   ✗ ${sender}.publish('level', 'middle');
   ${sender}.publish('level', 'low');
+  ${sender}.publish('trip', { at: new Date(), to: [1, 'a'] });
   ${sender}.publish('chat:1', null, { key: id });
   ${sender}.publish('chat:1', null, { end: true });
   ${sender}.publish('chat:1', 'why', { end: 'error' });
@@ -59,6 +66,7 @@ const READING = ['node', 'client'].map(
   ${reader}.subscribe(«chat:{id}»).on('message', (m) => is<Chat>()(m.data));
   for await (const m of ${reader}.subscribe('tree', { last: 1 })) is<Tree>()(m.data);
   is<Chat | undefined>()(${reader}.subscribe('chat:1', { state: true }).state.get(id));
+  ${reader}.subscribe('trip').on('message', (m) => is<{ at: string; to: [number, string] }>()(m.data));
   is<{ at: string }>()((await ${reader}.history(«team:{n}:due»)).messages[0].data);
   ${reader}.subscribe({ match: 'answer:*' }).on('message', (m) => is<string>()(m.data));
   ${reader}.subscribe({ match: «answer:{id}:*» }).on('state', (all) => is<string | undefined>()(all.get(id)?.get(id)));
@@ -76,10 +84,26 @@ const WORKING = ['node', 'app'].map(
   ${server}.publish('team:1:due', { at: new Date() });`,
 );
 
+const REACTIVE = Object.entries({ vue: '.value', svelte: '' }).map(
+  ([hooks, value]) => `
+  is<Chat>()(${hooks}.useChannel(() => (maybe ? «chat:{id}» : null), () => ({ last: n })).messages${value}[0].data);
+  is<number>()(${hooks}.useChannel<number>('chat:1').messages${value}[0].data);
+  is<Error | undefined>()(${hooks}.useChannel(id).error${value});
+  ✗ ${hooks}.useChannel(() => 'chat:1').publish({ txet: 1 });
+  is<Chat | undefined>()(${hooks}.useChannelState(() => «chat:{id}»).state${value}.get(id));
+  ✗ ${hooks}.useChannelState('chat:1').set(id, 1);
+  is<string | undefined>()(${hooks}.useChannelState({ match: 'answer:*' }).state${value}.get(id)?.get(id));
+  is<string | undefined>()(${hooks}.useChannelState(() => ({ match: «answer:{id}:*» }) as const).state${value}.get(id)?.get(id));
+  ${hooks}.useMessages(() => «chat:{id}», (m) => is<Chat>()(m.data));
+  is<boolean | undefined>()(${hooks}.usePresence(id, () => ({ typing: maybe })).members${value}[0].state?.typing);
+  is<string>()(${hooks}.useStream(() => (maybe ? «answer:{id}» : undefined)).text${value});
+  ✗ ${hooks}.useStream(() => 'chat:1');`,
+);
+
 const TYPED = `
   import { channels, type Tree } from './channels.js';
   createNode({ channels });
-  ${[...PUBLISHING, ...READING, ...WORKING].join('')}
+  ${[...PUBLISHING, ...READING, ...WORKING, ...REACTIVE].join('')}
   client.publish('team:1:due', { at: '2030-01-01' });
   ✗ client.subscribe('chat:1').publish({ txet: 1 });
   ✗ client.subscribe('chat:1').set(id, 1);
@@ -103,6 +127,11 @@ const TYPED = `
   useMessages({ match: 'answer:*' }, (m) => is<string>()(m.data));
   ✗ useMessages('chat:1', (m: Message<number>) => {});
   is<string>()(useStream(maybe ? «answer:{id}» : null).text);
+  is<Chat>()(vue.useChannel(computed(() => «chat:{id}» as const)).messages.value[0].data);
+  is<number | undefined>()(vue.usePresence(ref<string>(), ref({ x: n })).members.value[0].state?.x);
+  vue.useStream(ref<string>()), vue.useStream(computed(() => id)), vue.useStream('answer:1'), svelte.useStream(id), svelte.useStream(null);
+  h(vue.HalodProvider, { url: id });
+  ✗ h(vue.HalodProvider, { url: n });
   ✗ useStream('chat:1');`;
 
 /** Compiles with and without the declaration. */
@@ -111,6 +140,15 @@ const UNTYPED = `
   node.subscribe<number>({ match: 'chat:*' }).on('message', (m) => is<number>()(m.data));
   app.consume<number>('g', { match: 'chat:*' }, (m) => is<number>()(m.data));
   app.consume('g', { match: id }, (m: Message<number>) => {});
+  const withOwnParameter = (m: Message<number>, db = new Map<string, number>()) => db.set(m.id, m.data);
+  app.consume('g', { match: id }, withOwnParameter), node.consume<number>('g', { match: id }, withOwnParameter);
+  node.consume<number>('g', { match: id }, (m, db: Date = new Date()) => is<number>()(m.data));
+  app.consume('g', { match: id }, (m, { signal }) => is<AbortSignal>()(signal));
+  node.consume('g', { match: id }, (m, context?) => is<number | undefined>()(context?.attempt));
+  node.consume('g', { match: id }, (...all) => is<number>()(all[1].attempt));
+  const wrap = (handler: Parameters<Node['consume']>[2]): typeof handler => (m, context) => handler(m, context);
+  node.consume = (name, reads, handler, options) => app.consume(name, reads, handler, options);
+  ✗ node.consume('g', { match: id }, (m, db: Date) => {});
   is<number>()((await node.history<number>('chat:1')).messages[0].data);
   is<number>()(useChannel<number>('chat:1').messages[0].data);
   useMessages(id, (m: Message<number>) => {});
@@ -132,7 +170,7 @@ for (const [age, compiler] of Object.entries(COMPILERS)) {
   const test = testsThatNeed(existsSync(compiler), 'npm ci --prefix test/surroundings/oldest');
   const errorsOf = (files: Record<string, string>): Promise<string> =>
     compile(
-      { files, packages: ['zod', '@types/node', '@types/react'], flags: ['--skipLibCheck', '--types', 'node'] },
+      { files, packages: ['zod', '@types/node', '@types/react', 'vue'], flags: ['--skipLibCheck', '--types', 'node'] },
       compiler,
     );
 

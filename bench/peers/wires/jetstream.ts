@@ -4,7 +4,7 @@
  * the last message it received. The publisher gets a PubAck per message.
  */
 import { CONNECT, NatsParser, natsPublisher } from './nats.js';
-import type { ReaderLink, Wire } from './wire.js';
+import { channelNumber, type ReaderLink, type Wire } from './wire.js';
 import { BatchWriter } from './writer.js';
 
 export const STREAM = 'U';
@@ -20,7 +20,7 @@ export function streamOf(channel: number, streams = 1): { readonly name: string;
 
 /** The request for a consumer that starts after this sequence number of the stream, or with new messages if that is -1. */
 function consumerRequest(link: ReaderLink, inbox: string, after: number): string {
-  const { name, prefix } = streamOf(link.reader, link.shards);
+  const { name, prefix } = streamOf(channelNumber(link.channel), link.shards);
   const config = {
     deliver_subject: inbox,
     filter_subject: `${prefix}.${link.channel}`,

@@ -29,6 +29,10 @@ export function channelName(kind: ChannelKind, channel: number): string {
   return kind === 'own' ? `u${channel}` : `room${channel}`;
 }
 
+export function channelNumber(name: string): number {
+  return Number(name.replace(/^\D+/, ''));
+}
+
 /** What the generator offers to the wire of one reader. */
 export interface ReaderLink {
   readonly reader: number;

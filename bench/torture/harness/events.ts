@@ -13,8 +13,8 @@ import type { PresenceEvent, Snapshot } from '../../../lib/core/features/presenc
 import { OnlinePicture } from '../../../test/sim/presence/online-picture.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { ReaderPlan } from '../clients/plan.js';
-import type { TortureOutcome } from '../scenario.js';
 import { until } from './cluster.js';
+import type { TortureOutcome } from './outcome.js';
 
 const GUESTS = 30;
 const RANDOM_STREAMS = [11, 12];

@@ -17,13 +17,14 @@ import {
 } from '../../../test/sim/model/history.js';
 import { ManyReaders } from '../../../test/sim/model/many-readers.js';
 import { OutboxUsers } from '../../../test/sim/model/outbox-users.js';
+import { overlapsOf } from '../../../test/sim/model/overlaps.js';
 import { judge } from '../../../test/sim/model/rules.js';
 import { OperationMix, USERS } from '../../../test/sim/model/workload.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
-import type { TortureOutcome } from '../scenario.js';
 import { HttpApi, LibraryApi, TRANSPORTS } from './apis.js';
 import { until } from './cluster.js';
 import type { TortureNode } from './node-process.js';
+import type { TortureOutcome } from './outcome.js';
 import { HttpPatternApi } from './pattern-api.js';
 import { STEADY_CHANNELS, SteadyUsers } from './steady-users.js';
 import type { TortureTestbed } from './testbed.js';
@@ -53,7 +54,7 @@ const BACKUP_INTERVAL_MS = 20_000;
 /** What `publishUntilAcknowledged` sends. Its numbers are above those of all other writes. */
 const VOLLEY = { channels: 3, namesTried: 200, messages: 9, firstNumber: 10_000_000, bytes: 20 } as const;
 const AGREE_TIMEOUT_MS = 90_000;
-/** An outbox may retry for 90 s (docs/offline.md), for example while nodes that lost their disks are still failed members. */
+/** An outbox may retry for 90 s (docs/client.md), for example while nodes that lost their disks are still failed members. */
 const ANSWER_TIMEOUT_MS = 120_000;
 const SETTLE_MS = 15_000;
 /** Longer than in the simulator, because all nodes share a few cores. */
@@ -104,11 +105,11 @@ export class JudgedUsers {
   /** Returns a function to call when the fault is over. */
   onOutage(kind: Outage['kind'], nodes: readonly string[]): () => Promise<void> {
     const members = new Set([...this.#testbed.cluster.nodes.keys(), ...nodes]).size;
-    const outage: Outage = { kind, nodes, members, from: performance.now(), to: NEVER };
+    const partOf = `fault ${this.#callers.history.outages.length}`;
+    const outage: Outage = { kind, nodes, members, partOf, from: performance.now(), to: NEVER };
     this.#callers.history.outages.push(outage);
     const many = this.#many.at(-1)!;
     return async () => {
-      outage.healedAt = performance.now();
       await this.#testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
       outage.to = performance.now();
       // it begins when the nodes have met, so no split excuses what it gets
@@ -163,6 +164,11 @@ export class JudgedUsers {
     this.#callers.history.addRollback({ to, lostFrom: period.to, at: performance.now() }, period.from);
   }
 
+  /** A journal has just been damaged while several nodes are down. */
+  onDamage(): void {
+    this.#callers.history.damagedAt.push(performance.now());
+  }
+
   /** Stops the operations, reads everything at every node, and judges. */
   async finish(): Promise<TortureOutcome> {
     const { cluster, directory } = this.#testbed;
@@ -195,6 +201,9 @@ export class JudgedUsers {
     const count = (...kinds: string[]): number => stored.filter(({ kind }) => kinds.includes(kind)).length;
     const received = (by: ReaderRecord['by']): number =>
       history.readings.flatMap((r) => (r.by === by ? r.events : [])).filter(({ type }) => type === 'message').length;
+    const overlaps = overlapsOf(history.outages, MEET_MS);
+    const starts = history.outages.filter(({ partOf }, i, all) => partOf !== all[i - 1]?.partOf);
+    const single = starts.filter((start) => !overlaps.some(({ from }) => from === start.from));
     return {
       failures: [
         ...unanswered.map((write) => `no answer: in ${write.channel}, ${describeWrite(write)}`),
@@ -210,6 +219,8 @@ export class JudgedUsers {
         { name: "judged: messages read by Centrifugo's client", value: received('centrifugo') },
         { name: 'judged: messages reported as unreached', value: history.unreached?.size ?? 0 },
         { name: 'judged: reads and backups', value: history.reads.length },
+        { name: 'judged: single faults', value: single.length },
+        { name: 'judged: faults that overlapped an earlier one', value: starts.length - single.length },
         { name: 'judged: broken rules', value: violations.length, goalMax: 0 },
       ],
     };

@@ -13,8 +13,8 @@ import {
   type WritingStep,
 } from '../../../test/sim/checkers/arrivals.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
-import type { TortureOutcome } from '../scenario.js';
 import type { TortureCluster } from './cluster.js';
+import type { TortureOutcome } from './outcome.js';
 
 const ARRIVAL_INTERVAL_MS = 50;
 const NEW_CHANNEL_INTERVAL_MS = 1_000;

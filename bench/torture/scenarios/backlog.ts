@@ -7,7 +7,7 @@ import { publisher } from '../../../lib/client/index.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import { type TortureCluster, until } from '../harness/cluster.js';
 import type { TortureNode } from '../harness/node-process.js';
-import type { TortureOutcome } from '../scenario.js';
+import type { TortureOutcome } from '../harness/outcome.js';
 
 const [GROUP, CHANNEL] = ['backlog', 'jobs'];
 const JOB_BYTES = 50_000;

@@ -6,10 +6,11 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import { percentile } from '../../harness/stats.js';
+import type { TortureOutcome } from '../harness/outcome.js';
 import { monotonicMs } from '../harness/recorder.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 import { RecordedEvents, timeFigures } from '../recorded-events.js';
-import { type ScenarioOptions, settleAndCheck, type TortureOutcome, type TortureScenario } from '../scenario.js';
+import { type ScenarioOptions, settleAndCheck, type TortureScenario } from '../scenario.js';
 import { Users } from '../users.js';
 
 const MESSAGES_PER_SECOND = 500;

@@ -1,10 +1,11 @@
 /** All nodes are drained and started again, one after the other, while 300 users get 500 messages a second. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { viewOf } from '../harness/cluster.js';
+import type { TortureOutcome } from '../harness/outcome.js';
 import { monotonicMs } from '../harness/recorder.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 import { RecordedEvents, timeFigures, usersByNode } from '../recorded-events.js';
-import { type ScenarioOptions, settleAndCheck, type TortureOutcome, type TortureScenario } from '../scenario.js';
+import { type ScenarioOptions, settleAndCheck, type TortureScenario } from '../scenario.js';
 import { Users } from '../users.js';
 
 const MESSAGES_PER_SECOND = 500;

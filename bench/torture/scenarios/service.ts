@@ -12,11 +12,12 @@ import { createToken } from '../../../lib/index.js';
 import type { Figure } from '../../harness/figures.js';
 import { until } from '../harness/cluster.js';
 import { KubernetesPods } from '../harness/kubernetes.js';
+import type { TortureOutcome } from '../harness/outcome.js';
 import { LocalPods, type PodSet } from '../harness/pods.js';
 import { monotonicMs } from '../harness/recorder.js';
 import { ENDLESS_HISTORY, type TortureTestbed } from '../harness/testbed.js';
 import { RecordedEvents, timeFigures } from '../recorded-events.js';
-import { type ScenarioOptions, settleAndCheck, type TortureOutcome, type TortureScenario } from '../scenario.js';
+import { type ScenarioOptions, settleAndCheck, type TortureScenario } from '../scenario.js';
 import { Users } from '../users.js';
 
 const MESSAGES_PER_SECOND = 500;
@@ -60,7 +61,7 @@ export const service: TortureScenario = {
   },
 };
 
-/** The same on a real Kubernetes. docs/design/measuring.md says how to install the chart there. */
+/** The same on a real Kubernetes. bench/README.md says how to install the chart there. */
 export const kubernetes: TortureScenario = {
   title: `${TITLE}, on Kubernetes`,
   testbed: { nodes: 0, network: 'loopback' },

@@ -6,10 +6,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import { PUBLISHER_KINDS, type PublisherPlan } from '../clients/plan.js';
 import type { Place } from '../harness/network.js';
+import type { TortureOutcome } from '../harness/outcome.js';
 import { monotonicMs } from '../harness/recorder.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 import { RecordedEvents } from '../recorded-events.js';
-import { type ScenarioOptions, settleAndCheck, type TortureOutcome, type TortureScenario } from '../scenario.js';
+import { type ScenarioOptions, settleAndCheck, type TortureScenario } from '../scenario.js';
 import { mixedReaders, rooms } from '../users.js';
 
 const ROOMS = 8;

@@ -158,8 +158,11 @@ export class StorageFaults {
     await this.#users.publishUntilAcknowledged(nodes);
     await this.#killAndRestart(nodes, () => {
       // a file may also end in the middle of a record
-      for (const node of nodes)
-        this.#lostBytes += this.#diskOf(node).losePower(this.#random.pick([0, 0, this.#random.next()]));
+      for (const node of nodes) {
+        const keptShare = this.#random.pick([0, 0, this.#random.next()]);
+        this.#lostBytes += this.#diskOf(node).losePower(keptShare);
+        if (keptShare > 0 && nodes.length > 1 && fsync !== 'always') this.#users.onDamage();
+      }
       beforeRestart?.();
     });
     return `power failure of ${namesOf(nodes)} with --fsync ${fsync}`;

@@ -1,16 +1,17 @@
 /**
  * Do more machines carry more? Each server process gets the same small share of a core, as if it had a slow machine of its own.
- * The load grows with the machines, and an app at each server publishes to all users.
+ * The load grows with the machines, and an app at each server publishes to all channels.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import { SeededRandom } from '../../../test/sim/world-random.js';
 import { whyNoQuotas, withQuotas } from '../../harness/cpu-quota.js';
 import type { Figures, Testbed } from '../../harness/testbed.js';
 import type { Variant, Workload, WorkloadOptions } from '../workload.js';
-import { MACHINES, type MachineSplit, SPLITS } from './splits.js';
+import { MACHINES, type MachineSplit, ROOM_SPLITS, SPLITS, type Splits } from './splits.js';
 
 /** Twelve such machines leave a third of two cores to the load generator. */
 export const CORE_SHARE = 0.11;
-const PER_MACHINE = { users: 100, inFlight: 600 } as const;
+const USERS_PER_MACHINE = 100;
 const BATCH = 20;
 /** Up to this size, the end of the warm-up is measured too, to check the model against servers without quotas. */
 const UNTHROTTLED = { machinesMax: 3, seconds: 3 } as const;
@@ -22,6 +23,18 @@ const SILENCE_MS_MAX = 10_000;
 const SETTLING_MS = 1_500;
 /** More threads would spend the quota on looking for work. The larger heap matches the tuned collector of `halod start`. */
 const GO_ENVIRONMENT = { GOMAXPROCS: '1', GOGC: '400' };
+
+interface CapacityLoad {
+  readonly usersPerChannel: number;
+  /** Deliveries that each machine has outstanding. With too few, servers wait for each other and leave quota unused. */
+  readonly inFlight: number;
+  readonly splits: Splits;
+}
+
+/** The server of each user. All get equally many, and a room's users are scattered as by a load balancer. */
+function scattered(users: number, servers: number): number[] {
+  return new SeededRandom(1).shuffled(Array.from({ length: users }, (_, user) => user % servers));
+}
 
 /** Until Node.js has compiled the code. halod runs other code once its histories are full, so every size must get past that. */
 async function warmUp(testbed: Testbed, users: number, options: WorkloadOptions): Promise<void> {
@@ -35,7 +48,7 @@ async function warmUp(testbed: Testbed, users: number, options: WorkloadOptions)
 
 async function run(testbed: Testbed, machines: number, options: WorkloadOptions): Promise<Figures> {
   await testbed.connectAll();
-  await warmUp(testbed, PER_MACHINE.users * machines, options);
+  await warmUp(testbed, USERS_PER_MACHINE * machines, options);
   const free = machines <= UNTHROTTLED.machinesMax ? await testbed.measure(UNTHROTTLED.seconds) : undefined;
   const figures = await withQuotas(testbed.serverPids, CORE_SHARE, async () => {
     await pause(SETTLING_MS);
@@ -49,7 +62,14 @@ async function run(testbed: Testbed, machines: number, options: WorkloadOptions)
   };
 }
 
-function variantOf(system: string, machines: number, { servers, shards, plan }: MachineSplit): Variant {
+function variantOf(
+  system: string,
+  machines: number,
+  { servers, shards, plan }: MachineSplit,
+  load: CapacityLoad,
+): Variant {
+  const users = USERS_PER_MACHINE * machines;
+  const hasRooms = load.usersPerChannel > 1;
   const size = machines === 1 ? '1 machine' : `${machines} machines`;
   return {
     name: plan === undefined ? size : `${size}: ${plan}`,
@@ -57,23 +77,36 @@ function variantOf(system: string, machines: number, { servers, shards, plan }: 
     machines,
     system,
     setup: ({ bytes, history }) => ({
-      kind: 'own',
-      readers: PER_MACHINE.users * machines,
+      kind: hasRooms ? 'shared' : 'own',
+      readers: users,
+      channels: users / load.usersPerChannel,
+      isBehindBalancer: hasRooms,
       payloadBytes: bytes,
-      apps: { window: (PER_MACHINE.inFlight * machines) / servers, batch: BATCH },
+      apps: { window: (load.inFlight * machines) / servers, batch: BATCH },
       shards,
       history,
       options: ['--history', `${history}`],
       environment: GO_ENVIRONMENT,
     }),
-    run: (testbed, options) => run(testbed, machines, options),
+    async run(testbed, options) {
+      if (hasRooms) await testbed.readers.useNodes(scattered(users, servers));
+      return run(testbed, machines, options);
+    },
   };
+}
+
+function variantsOf(load: CapacityLoad): Variant[] {
+  return MACHINES.flatMap((machines) =>
+    Object.entries(load.splits).flatMap(([system, splitsOf]) =>
+      splitsOf(machines).map((split) => variantOf(system, machines, split, load)),
+    ),
+  );
 }
 
 export const capacity: Workload = {
   name: 'capacity',
   title: `Capacity of 1 to 12 machines, each ${CORE_SHARE} of a core`,
-  configuration: `An app at each server publishes to all users in batches of ${BATCH}. halod and Centrifugo keep the same number of messages per channel: 100 unless the command has \`--history\`. [Measuring](../../docs/design/measuring.md#capacity) describes each system's setup.`,
+  configuration: `An app at each server publishes to all channels in batches of ${BATCH}. halod and Centrifugo keep the same number of messages per channel: 100 unless the command has \`--history\`. [Benchmarks](../README.md#capacity) describes each system's setup.`,
   columns: [
     { key: 'perSecond', title: 'delivered/s', better: 'more' },
     { key: 'serverMicros', title: 'server CPU µs per delivery', better: 'less' },
@@ -86,9 +119,12 @@ export const capacity: Workload = {
   ],
   headlines: ['perSecond'],
   obstacle: whyNoQuotas,
-  variants: MACHINES.flatMap((machines) =>
-    Object.entries(SPLITS).flatMap(([system, splitsOf]) =>
-      splitsOf(machines).map((split) => variantOf(system, machines, split)),
-    ),
-  ),
+  variants: variantsOf({ usersPerChannel: 1, inFlight: 600, splits: SPLITS }),
+};
+
+export const rooms: Workload = {
+  ...capacity,
+  name: 'rooms',
+  title: `${capacity.title}, with rooms of 20 users`,
+  variants: variantsOf({ usersPerChannel: 20, inFlight: 2_000, splits: ROOM_SPLITS }),
 };

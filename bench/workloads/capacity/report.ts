@@ -1,10 +1,10 @@
-/** The tables of the capacity workload. Each system is shown with its best split of each number of machines. */
-import { bestCell, type Cell, type Comparison, cellOf, figuresOf } from '../../comparison.js';
+/** The tables of the capacity model. Each system is shown with its best split of each number of machines. */
+import { bestCell, type Cell, type Comparison, cellOf, figuresOf, ratioOf } from '../../comparison.js';
 import { provenanceOf } from '../../comparison-provenance.js';
 import { table } from '../../harness/report.js';
 import { median, printed, printedRuns } from '../../harness/stats.js';
 import { SYSTEMS } from '../../peers/registry.js';
-import { capacity } from './capacity.js';
+import { capacity, rooms } from './capacity.js';
 import { drawCapacity } from './chart.js';
 import { MACHINES, SPLITS } from './splits.js';
 
@@ -55,7 +55,25 @@ function checkOf(cell: Cell): number[] {
   return [cores, predicted, measured, measured / predicted];
 }
 
-/** The sections for the manual, and the chart as SVG; undefined if nothing was measured. */
+/** halod, and the systems that keep messages and divide them among shards. */
+const SHARDED = ['halod', 'centrifugo-history', 'nats-js'];
+
+/** The manual's table of rooms on the most machines; nothing if that was not measured. */
+export function roomsReport(comparison: Comparison): { name: string; text: string; isComplete: boolean }[] {
+  const cells = SHARDED.flatMap((name) => bestCell(comparison, rooms, name, MACHINES.at(-1)!) ?? []);
+  if (cells[0]?.peer !== 'halod') return [];
+  const rows = cells.map((cell) => [
+    SYSTEMS.find(({ name }) => name === cell.peer)!.title,
+    cell.variant.split(': ')[1] ?? 'all alike',
+    `${isGeneratorLimited(cell) ? '≥ ' : ''}${printedRuns(figuresOf(cell, 'perSecond'))}`,
+    ratioOf(figuresOf(cells[0], 'perSecond'), figuresOf(cell, 'perSecond')),
+  ]);
+  const figures = table(['Rooms of 20 on 12 machines', 'Best split', 'Deliveries/s', 'halod ÷ it'], rows);
+  const text = `${figures}\n\n${provenanceOf(comparison, cells)}`;
+  return [{ name: 'rooms', text, isComplete: cells.length === SHARDED.length }];
+}
+
+/** The sections of the report, and the chart as SVG; undefined if nothing was measured. */
 export function capacityReport(comparison: Comparison) {
   const systems = Object.keys(SPLITS)
     .map((name) => ({

@@ -12,7 +12,8 @@ export interface MachineSplit {
 export const MACHINES = [1, 3, 6, 12] as const;
 type Size = (typeof MACHINES)[number];
 
-const REDIS_SHARDS = { 3: [1], 6: [2, 3], 12: [3, 4, 5] } as const;
+/** By the name of the system. */
+export type Splits = Readonly<Record<string, (machines: Size) => MachineSplit[]>>;
 
 const allServers = (servers: number): MachineSplit[] => [{ servers }];
 
@@ -20,12 +21,15 @@ function withRedis(servers: number, shards: number): MachineSplit {
   return { servers, shards, plan: `${servers} servers + ${shards} Redis` };
 }
 
-/** By the name of the system. */
-export const SPLITS: Readonly<Record<string, (machines: Size) => MachineSplit[]>> = {
+function withRedisShards(counts: Record<Exclude<Size, 1>, number[]>): Splits[string] {
+  return (machines) =>
+    machines === 1 ? allServers(1) : counts[machines].map((shards) => withRedis(machines - shards, shards));
+}
+
+export const SPLITS: Splits = {
   halod: allServers,
   'halod-earlier': allServers,
-  'centrifugo-history': (machines) =>
-    machines === 1 ? allServers(1) : REDIS_SHARDS[machines].map((shards) => withRedis(machines - shards, shards)),
+  'centrifugo-history': withRedisShards({ 3: [1], 6: [2, 3], 12: [3, 4, 5] }),
   // A namespace has one stream, so a second Redis would be idle. Every server reads all of it, so fewer servers can be faster.
   'socketio-streams': (machines) =>
     machines === 1
@@ -36,4 +40,10 @@ export const SPLITS: Readonly<Record<string, (machines: Size) => MachineSplit[]>
       return { servers, shards, plan: shards === 1 ? '1 stream' : `${shards} streams` };
     }),
   nats: allServers,
+};
+
+/** With rooms, Redis stores fewer messages for each delivery, so more of the machines should serve users. */
+export const ROOM_SPLITS: Splits = {
+  ...SPLITS,
+  'centrifugo-history': withRedisShards({ 3: [1], 6: [1, 2], 12: [1, 2, 3] }),
 };

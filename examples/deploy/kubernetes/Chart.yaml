@@ -2,6 +2,6 @@ apiVersion: v2
 name: halod
 description: Real-time messages to browsers, from nodes that find each other by gossip
 type: application
-version: 1.0.0-rc.4
-appVersion: 1.0.0-rc.4
+version: 1.0.0-rc.5
+appVersion: 1.0.0-rc.5
 kubeVersion: '>=1.30.0-0'

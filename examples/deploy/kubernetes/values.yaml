@@ -12,6 +12,7 @@ imagePullSecrets: []
 existingSecret: ''
 
 # Options of `halod start`, by name, such as {history: 5000, origin: 'https://chat.example.com'}.
+# Under `channels`, a narrower pattern wins over a wider one. To choose the order yourself, give the rules as one JSON string.
 options: {}
 extraArgs: []
 
@@ -41,6 +42,7 @@ ingress:
   host: chat.example.com
   tlsSecret: halod-tls          # created by cert-manager if its annotation below is set
   annotations:
+    nginx.ingress.kubernetes.io/proxy-body-size: 2m
     nginx.ingress.kubernetes.io/proxy-buffering: 'off'
     nginx.ingress.kubernetes.io/proxy-read-timeout: '75'
     nginx.ingress.kubernetes.io/proxy-next-upstream: error timeout http_503

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Scrape each node, and give each cluster a job of its own, with any name.
-# docs/alerts.md explains each alert.
+# docs/monitoring.md explains each alert.
 groups:
   - name: halod
     rules:
@@ -133,7 +133,17 @@ groups:
           summary: "{{ $labels.instance }} evicts messages because its --history-memory is full"
           description: >-
             Channels keep less than their limits allow, so returning readers may get gaps. The list of channels by bytes
-            shows what fills the memory. Raise --history-memory, add nodes, or keep less history.
+            shows what fills the memory. Raise --history-memory, add nodes, or keep less history. If only some nodes
+            evict, restart those first, with more memory.
+
+      - alert: HalodCopyIncomplete
+        expr: halod_incomplete_slots > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks evicted messages that another node still has"
+          description: >-
+            Restart this node with enough --history-memory before you remove any other. It then fetches the messages again.
 
       - alert: HalodGaps
         expr: sum by (job) (increase(halod_gaps_total[10m])) > 0
@@ -200,7 +210,7 @@ groups:
         annotations:
           summary: "The group {{ $labels.group }} has set aside messages that kept failing"
           description: >-
-            Read them in the channel #failed:{{ $labels.group }}. Fix the handler, and publish them again.
+            Read them in the channel #failed:{{ $labels.group }}. Fix the handler, and run halod groups retry {{ $labels.group }}.
 
       - alert: HalodDiskHung
         expr: halod_disk_sync_seconds > 10

@@ -4,9 +4,12 @@
  */
 import type { SyncAdapter, SyncMessage } from 'crossws/sync';
 import { HalodError, type Node } from '../../index.js';
+import { checkVersions } from '../../libraries/versions.js';
 import { positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
 import { hasLoneSurrogate, ValueChannel } from '../value-channel.js';
+
+checkVersions('crossws');
 
 /** The options of `createSync`. */
 export interface SyncOptions {

@@ -5,9 +5,12 @@
 import { once } from 'node:events';
 import { PubSubEngine } from 'graphql-subscriptions';
 import type { Node } from '../../index.js';
+import { checkVersions } from '../../libraries/versions.js';
 import { isJoining, positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
 import { warn } from '../warn.js';
+
+checkVersions('graphql-subscriptions');
 
 /**
  * Where a subscription begins: `{ last: 20 }`, or `{ after: position }`.
@@ -50,7 +53,7 @@ export class ChannelPubSub extends PubSubEngine {
     this.#node = node;
   }
 
-  /** Publishes a payload of up to 64 KiB of JSON, and resolves once `acks` nodes have stored it. */
+  /** Publishes a payload of up to `messageSize` as JSON, and resolves once `acks` nodes have stored it. */
   async publish(trigger: string, payload: unknown): Promise<void> {
     await this.#node.publish(channelOf(trigger), payload);
   }

@@ -4,7 +4,10 @@
  */
 import type { Document, Extension } from '@hocuspocus/server';
 import type { Node } from '../../index.js';
+import { checkVersions } from '../../libraries/versions.js';
 import { isFromOthers, SharedDocument } from './shared-document.js';
+
+checkVersions('@hocuspocus/server', 'yjs', 'y-protocols');
 
 /**
  * Creates an extension through which Hocuspocus servers share documents, cursors and stateless messages. Close the

@@ -14,6 +14,9 @@ import {
   trace,
 } from '@opentelemetry/api';
 import type { AppSubscription, Node, WireMessage } from '../../index.js';
+import { checkVersions } from '../../libraries/versions.js';
+
+checkVersions('@opentelemetry/api');
 
 /** The id of a traced message has the format of the header `traceparent` in W3C Trace Context. */
 const TRACE_PARENT = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;

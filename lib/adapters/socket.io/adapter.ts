@@ -4,17 +4,11 @@
  * that have clients for them.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { unpack } from 'msgpackr';
-import {
-  Adapter,
-  type BroadcastOptions,
-  type ClusterAdapterOptions,
-  ClusterAdapterWithHeartbeat,
-  type ClusterMessage,
-  type ClusterResponse,
-  MessageType,
-} from 'socket.io-adapter';
+import { unpack } from 'msgpackr/unpack';
+import type { BroadcastOptions, ClusterAdapterOptions, ClusterMessage, ClusterResponse } from 'socket.io-adapter';
+import * as library from 'socket.io-adapter';
 import type { Node } from '../../index.js';
+import { checkVersions, versionAdvice } from '../../libraries/versions.js';
 import { encode, type Received, ValueChannel } from '../value-channel.js';
 import { Admission, type MiddlewareRunner } from './admission.js';
 import { ClientCounts } from './client-counts.js';
@@ -23,6 +17,11 @@ import { broadcastLocally } from './local-broadcast.js';
 import { isAddressedTo, ReconnectBuffer, type SavedSession, SavedSessions } from './saved-sessions.js';
 import { nodeOf, Servers } from './servers.js';
 import { original, portable, sendablePart } from './values.js';
+
+// a named import that an old version lacks would fail before this check can explain it
+if (library.ClusterAdapterWithHeartbeat === undefined) throw new Error(versionAdvice('socket.io-adapter'));
+checkVersions('socket.io-adapter');
+const { Adapter, MessageType } = library;
 
 /** The options of `createAdapter`. */
 export interface AdapterOptions extends ClusterAdapterOptions {
@@ -61,13 +60,13 @@ interface RoomsMessage {
 interface Introduction {
   readonly uid: string;
   readonly nsp: string;
-  readonly type: MessageType.HEARTBEAT;
+  readonly type: library.MessageType.HEARTBEAT;
   readonly isNew: boolean;
 }
 
-type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>;
+type Broadcast = Extract<ClusterMessage, { type: library.MessageType.BROADCAST }>;
 type Message = ClusterMessage | ClusterResponse | RoomsMessage | Introduction;
-type RestoredSession = Awaited<ReturnType<ClusterAdapterWithHeartbeat['restoreSession']>>;
+type RestoredSession = Awaited<ReturnType<library.ClusterAdapterWithHeartbeat['restoreSession']>>;
 
 /** Socket.IO expects null for a session that cannot be restored, although its types do not allow that. */
 const NO_SESSION = null as never;
@@ -78,8 +77,8 @@ const NOT_A_SERVER = 'emitter';
 /** `close` waits no longer than this for a cluster that does not answer. */
 const CLOSE_MS_MAX = 2_000;
 
-export class HalodAdapter extends ClusterAdapterWithHeartbeat {
-  declare readonly nsp: Namespace & ClusterAdapterWithHeartbeat['nsp'];
+export class HalodAdapter extends library.ClusterAdapterWithHeartbeat {
+  declare readonly nsp: Namespace & library.ClusterAdapterWithHeartbeat['nsp'];
   declare protected uid: string;
   readonly #node: Node;
   readonly #channel: ValueChannel<Message>;

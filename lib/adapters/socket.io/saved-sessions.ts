@@ -1,5 +1,5 @@
 /** Stores client sessions, so that any server can restore them. Each session is the newest message of its own channel; null deletes it. */
-import { unpack } from 'msgpackr';
+import { unpack } from 'msgpackr/unpack';
 import type { HalodError, Node } from '../../index.js';
 import { privateName } from '../private-name.js';
 import { encode } from '../value-channel.js';

@@ -4,7 +4,7 @@
  * before and after they are read.
  */
 import { isLive } from '../../core/cluster/membership/types.js';
-import type { BackupSource, LackingNode } from '../../node/store/backup-file.js';
+import type { BackupSource, LackingNode } from '../../node/disk/backup-file.js';
 import { CommandError } from '../failure.js';
 import { type ClusterAnswer, type ClusterNode, getCluster, type NodeTarget, nodeUrl } from '../request.js';
 import { getClusterOf, type MemberTarget, openBackupOf } from './member-requests.js';

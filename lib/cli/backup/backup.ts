@@ -5,16 +5,16 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, fstatSync, fsyncSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { open, rename } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfSlots } from '../../core/log/journal/journal-layout.js';
-import { joinRevocations } from '../../node/auth/revocation-file.js';
-import { type EndMark, endMarkOf, type LackingNode } from '../../node/store/backup-file.js';
-import { syncDirectory } from '../../node/store/directory.js';
-import { headerOf } from '../../node/store/header.js';
-import { Format1Converter } from '../../node/store/legacy.js';
-import { frameOf } from '../../node/store/records.js';
+import { joinRevocations } from '../../node/access/auth/revocation-file.js';
+import { type EndMark, endMarkOf, type LackingNode } from '../../node/disk/backup-file.js';
+import { replaceFile, syncDirectory } from '../../node/disk/directory.js';
+import { headerOf } from '../../node/disk/header.js';
+import { Format1Converter } from '../../node/disk/legacy.js';
+import { frameOf } from '../../node/disk/records.js';
 import type { Slot } from '../../wire/ids.js';
 import { CommandError, UsageError } from '../failure.js';
 import { countOf, escaped, formatCount, note, printJson, printLine } from '../output.js';
@@ -79,7 +79,8 @@ function incompleteError(whyIncomplete: string, lacks: readonly LackingNode[]): 
   const reason = `the backup may lack acknowledged messages, because ${whyIncomplete}`;
   const nodes = lacks.map((node) => `  ${describe(node)}`);
   const advice = 'try again when the cluster is whole, or save what is left to another file with --partial';
-  return new CommandError('incomplete', [reason, ...nodes, advice].join('\n'), { retry: true });
+  const forget = lacks.length > 0 ? ['if failed nodes will never return, remove them with halod forget'] : [];
+  return new CommandError('incomplete', [reason, ...nodes, advice, ...forget].join('\n'), { retry: true });
 }
 
 async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
@@ -97,7 +98,8 @@ async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
 /** @throws CommandError if messages may be missing and `--partial` is not set; the file then has no end mark */
 async function writeBackup(found: Survey, { partial }: BackupOptions, write: Write): Promise<EndMark> {
   const { cluster } = found;
-  await write(headerOf(cluster));
+  const hasLargeMessages = found.reached.some(({ source }) => source?.hasLargeMessages);
+  await write(headerOf({ ...cluster, hasLargeMessages }));
   const converter = new Format1Converter();
   const endMarks = new Map<string, EndMark | null>();
   const unread = new Map<string, LackingNode>();
@@ -148,6 +150,8 @@ async function copyNode(node: ReachedNode, write: Write, converter: Format1Conve
   const { backup, source } = await openBackupOf(node.target);
   try {
     if (source?.id !== node.source?.id) throw new CommandError('unreachable', 'another node answers at its address');
+    if (source?.hasLargeMessages !== node.source?.hasLargeMessages)
+      throw new CommandError('incomplete', 'it has just received its first message above 64 KiB');
     return await backup.copy(write, converter);
   } finally {
     backup.close();
@@ -166,7 +170,7 @@ async function intoFile(name: string, fill: (write: Write) => Promise<EndMark>):
   return undoOnFailure(undo, async () => {
     const written = fill((bytes) => handle.writeFile(bytes));
     await written.then(() => handle.sync()).finally(() => handle.close());
-    await rename(unfinished, file);
+    await replaceFile(unfinished, file);
     await syncDirectory(dirname(file));
     return written;
   });

@@ -2,7 +2,7 @@
  * Requests for one particular member. A new connection to a URL that workers of `node:cluster` share reaches any of
  * them, so a request is repeated until the right one answers.
  */
-import type { BackupSource } from '../../node/store/backup-file.js';
+import type { BackupSource } from '../../node/disk/backup-file.js';
 import { CommandError } from '../failure.js';
 import { type ClusterAnswer, getCluster, type NodeTarget } from '../request.js';
 import { NodeBackup } from './node-backup.js';

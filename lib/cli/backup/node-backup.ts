@@ -1,15 +1,9 @@
 /** Reads the answer of one node to `GET /v1/backup`, whatever its release, and notices if it is cut short or damaged. */
 import { randomUUID } from 'node:crypto';
-import {
-  type BackupSource,
-  type EndMark,
-  hasEndMark,
-  parseEndMark,
-  parseSource,
-} from '../../node/store/backup-file.js';
-import { type Header, parseHeader } from '../../node/store/header.js';
-import { type Format1Converter, isFormat1 } from '../../node/store/legacy.js';
-import { recordsIn } from '../../node/store/records.js';
+import { type BackupSource, type EndMark, hasEndMark, parseEndMark, parseSource } from '../../node/disk/backup-file.js';
+import { type Header, parseHeader } from '../../node/disk/header.js';
+import { type Format1Converter, isFormat1 } from '../../node/disk/legacy.js';
+import { recordsIn } from '../../node/disk/records.js';
 import { CommandError } from '../failure.js';
 import { type NodeTarget, openStream, REQUEST_TIMEOUT_MS } from '../request.js';
 

@@ -1,4 +1,5 @@
 /** Chooses options with which a node keeps a whole backup: the options stored in the backup, raised where needed. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { readChannelPatterns } from '../../config/channel-rules.js';
 import { DAY, MiB, SECOND } from '../../config/kinds.js';
@@ -10,6 +11,7 @@ import {
   writeChannelPatterns,
 } from '../../config/storage-options.js';
 import { formatBytes } from '../../config/values.js';
+import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from '../../core/log/storage/dead-letter-limits.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
 import type { BackupContent } from './backup-content.js';
@@ -77,7 +79,7 @@ function highestOf(stated: readonly Partial<StorageOptions>[]): StorageOptions {
   const ruleCount = ({ channels }: Partial<StorageOptions>): number => (channels ? Object.keys(channels).length : -1);
   const [withMostRules] = stated.toSorted((a, b) => ruleCount(b) - ruleCount(a));
   const options: Mutable<StorageOptions> = storageOptionsOf({ ...DEFAULTS, ...withMostRules });
-  for (const key of ['history', 'historyBytes', 'historyAgeMs', 'keys', 'historyMemory'] as const)
+  for (const key of ['history', 'historyBytes', 'historyAgeMs', 'keys', 'historyMemory', 'messageSize'] as const)
     options[key] = Math.max(options[key], ...stated.map((each) => each[key] ?? 0));
   return options;
 }
@@ -96,10 +98,12 @@ function raiseRetention(
     const rule = rules.find(({ pattern }) => matches(pattern, name));
     const hasFixedRetention = name.startsWith(SOURCE_PREFIX);
     if (oldestAt === null || rule?.history === 0 || hasFixedRetention || content.isKeptForGroup(name)) continue;
+    const builtIn = hasDeadLetterLimits(name, rule?.pattern) ? DEAD_LETTER_LIMITS : { messages: 0, bytes: 0, ageMs: 0 };
+    const keptAnyway = { history: builtIn.messages, historyBytes: builtIn.bytes, historyAge: builtIn.ageMs };
     /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
-      if (needed <= (rule?.[limit] ?? options[key])) return;
+      if (needed <= Math.max(rule?.[limit] ?? options[key], keptAnyway[limit])) return;
       raised.add(needed > maxOf(key) ? 'above-maximum' : limit);
       if (rule?.[limit] === undefined) options[key] = Math.min(wanted, maxOf(key));
       else rule[limit] = Math.min(wanted, maxOf(key));

@@ -1,22 +1,23 @@
 /** `halod restore`: copies a backup into the `--data` directory of a stopped node, which reads it at its next start. */
 
 import { existsSync, lchownSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
-import { chmod, copyFile, mkdir, rename, truncate } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, truncate } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { joinRevocations, REVOCATIONS_FILE, RevocationFile } from '../../node/auth/revocation-file.js';
-import { type EndMark, hasEndMark, parseEndMark } from '../../node/store/backup-file.js';
+import { joinRevocations, REVOCATIONS_FILE, RevocationFile } from '../../node/access/auth/revocation-file.js';
+import { type EndMark, hasEndMark, parseEndMark } from '../../node/disk/backup-file.js';
 import {
   checkFormat,
   isOwnFile,
   journalFile,
   journalFilesIn,
+  replaceFile,
   syncDirectory,
   syncToDisk,
-} from '../../node/store/directory.js';
-import type { Header } from '../../node/store/header.js';
-import { Format1Converter } from '../../node/store/legacy.js';
-import { DirectoryInUseError, lockDirectory } from '../../node/store/lock.js';
-import { type Damage, frameOf, readHeader, recordsOf } from '../../node/store/records.js';
+} from '../../node/disk/directory.js';
+import type { Header } from '../../node/disk/header.js';
+import { Format1Converter } from '../../node/disk/legacy.js';
+import { DirectoryInUseError, lockDirectory } from '../../node/disk/lock.js';
+import { type Damage, frameOf, readHeader, recordsOf } from '../../node/disk/records.js';
 import { CommandError, UsageError } from '../failure.js';
 import { escaped, printJson, printLine } from '../output.js';
 import { nodeDirectories } from '../start/data-layout.js';
@@ -160,6 +161,6 @@ async function copyInto(data: string, { file, header, end, historyBytes }: Backu
     const stored = await new RevocationFile(data, /* nothing to save */ () => []).read();
     await new RevocationFile(data, () => joinRevocations([stored, end.revocations!])).save();
   }
-  await rename(`${path}.new`, path);
+  await replaceFile(`${path}.new`, path);
   await syncDirectory(data);
 }

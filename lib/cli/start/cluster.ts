@@ -159,7 +159,7 @@ function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, scali
     for (const hint of addOneHints(options)) printLine(`             ${hint}`);
   } else printLine(`Scales       with the load, from ${scaling.min} to ${scaling.max} nodes`);
   printLine(`Look at it   halod status --node ${nodes[0]!.url}`);
-  printLine(`Kill one     kill -9 ${nodes.at(-1)!.pid}`);
+  printLine(`Kill one     ${process.platform === 'win32' ? 'taskkill /f /pid' : 'kill -9'} ${nodes.at(-1)!.pid}`);
   printLine('Stop all     Ctrl-C');
 }
 

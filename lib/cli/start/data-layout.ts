@@ -4,8 +4,8 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { REVOCATIONS_FILE } from '../../node/auth/revocation-file.js';
-import { journalFilesIn } from '../../node/store/directory.js';
+import { REVOCATIONS_FILE } from '../../node/access/auth/revocation-file.js';
+import { journalFilesIn } from '../../node/disk/directory.js';
 
 /** The directory of each node; none without `--data`. */
 export function nodeDirectories(data: string, workers: number): string[] {

@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { CommandError, EXIT, UsageError } from '../failure.js';
+import { SIGNALS_ARE_MESSAGES, signalChild } from './child-signals.js';
 
 /** The exit code of a process, or the signal that ended it. */
 export type Exit = number | NodeJS.Signals;
@@ -43,7 +44,7 @@ const READY_TIMEOUT_MS = 30_000;
 const LOG_LINES_KEPT = 10;
 
 /** The file of the `halod` command. */
-export const MAIN = fileURLToPath(new URL('../main.js', import.meta.url));
+export const MAIN = fileURLToPath(new URL('dist/lib/cli/main.js', import.meta.resolve('halod/package.json')));
 
 const children = new Set<ChildProcess>();
 process.once('exit', killChildren);
@@ -55,21 +56,22 @@ export function killChildren(): void {
 /** `command`: the program and its arguments. */
 export function startProcess(command: readonly string[], settings: ProcessSettings = {}): RunningProcess {
   const child = spawn(command[0]!, command.slice(1), {
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: ['ignore', 'pipe', 'pipe', ...(SIGNALS_ARE_MESSAGES ? ['ipc' as const] : [])],
     env: { ...process.env, ...settings.environment },
     // Detached, so that Ctrl-C only reaches this process, which decides how its children end.
     detached: true,
+    windowsHide: true,
   });
   children.add(child);
-  createInterface({ input: child.stdout }).on('line', (line) => settings.onLine?.(line));
-  createInterface({ input: child.stderr }).on('line', (line) => settings.onLog?.(line));
+  createInterface({ input: child.stdout! }).on('line', (line) => settings.onLine?.(line));
+  createInterface({ input: child.stderr! }).on('line', (line) => settings.onLog?.(line));
   const exited = exitOf(child).finally(() => children.delete(child));
   return {
     pid: child.pid ?? 0,
     exited,
     running: () => children.has(child),
     kill(signal) {
-      if (children.has(child)) child.kill(signal);
+      if (children.has(child)) signalChild(child, signal);
     },
   };
 }

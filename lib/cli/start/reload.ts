@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { readChannelPatterns } from '../../config/channel-rules.js';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
-import type { Reloadable } from '../../node/node.js';
+import type { Reloadable } from '../../node/lifecycle/starter.js';
 
 export interface ReloadPorts {
   /** Reads the config file and the files of secrets again. */

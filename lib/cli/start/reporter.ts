@@ -6,7 +6,7 @@ import type { NodeOptions } from '../../config/options.js';
 import type { MemberTransition } from '../../core/cluster/events.js';
 import type { DrainProgress } from '../../core/host/ports.js';
 import type { Restored } from '../../core/log/ports.js';
-import { type AdminAct, describeAct } from '../../node/admin-log.js';
+import { type AdminAct, describeAct } from '../../node/access/logs/admin-log.js';
 import type { Node } from '../../node/node.js';
 import { colour, countOf, escaped, logTime, note, noteColour, noteWithTime, printJson, printLine } from '../output.js';
 import { addOneCommand, addOneHints, quoted } from './start-command.js';
@@ -120,6 +120,8 @@ export class StartReporter {
     printLine(`${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${seconds} s`);
     printLine(`  cluster   ${options.cluster}, ${peersText}; history ${storage}`);
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
+    const missing = missingSecurity(options);
+    if (missing.length > 0) printLine(`  unsafe    behind a proxy, until you set ${missing.join('; ')}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
     printLine(`  add one   ${addOneCommand(options, url)}`);
     for (const hint of addOneHints(options)) printLine(`            ${hint}`);

@@ -6,8 +6,9 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { LIMITS } from '../../base/limits.js';
-import { acceptBacklog } from '../../node/accept-backlog.js';
-import { bareAddress } from '../../node/listen-url.js';
+import { StallClock } from '../../core/runtime/stall-clock.js';
+import { acceptBacklog } from '../../node/entrances/server/accept-backlog.js';
+import { bindAddress } from '../../node/process/net/listen-url.js';
 
 /**
  * A connection that has waited longer is closed. Its client may have retried at another node and sent more requests
@@ -31,14 +32,16 @@ export class SharedPort<W> {
   /** The connection that each worker has not confirmed yet. With one at a time, a blocked worker delays only that one. */
   readonly #unconfirmed = new Map<W, Waiting>();
   readonly #waiting: Waiting[] = [];
-  #stallCheckedAt = performance.now();
-  readonly #stallTimer = setInterval(() => void this.#dropBacklogIfStalled(), STALL_CHECK_MS).unref();
+  readonly #stalls = new StallClock();
+  readonly #stallTimer = setInterval(() => this.#stalls.onRunning(performance.now()), STALL_CHECK_MS).unref();
   /** A drop accepts all connections that waited in the kernel during a stall. While one runs, `#onConnection` closes them. */
   #runningDrops = 0;
   #listening: Promise<unknown> | null = null;
 
   constructor(sendToWorker: (worker: W, socket: Socket) => void) {
     this.#sendToWorker = sendToWorker;
+    this.#stalls.watch(WAIT_MS_MAX, () => void this.#dropBacklog());
+    this.#stalls.onRunning(performance.now());
   }
 
   get hasWorkers(): boolean {
@@ -52,7 +55,7 @@ export class SharedPort<W> {
       // a connection that could not be accepted, for lack of file descriptors, must not end the group
       this.#server
         .on('error', () => undefined)
-        .listen({ host: bareAddress(host), port, backlog: LIMITS.listenBacklog });
+        .listen({ host: bindAddress(host), port, backlog: LIMITS.listenBacklog });
     }
     await this.#listening;
   }
@@ -88,16 +91,13 @@ export class SharedPort<W> {
   }
 
   #onConnection(socket: Socket): void {
-    void this.#dropBacklogIfStalled();
+    this.#stalls.onRunning(performance.now());
     if (this.#runningDrops > 0 || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
     this.#waiting.push({ socket, acceptedAt: performance.now() });
     this.#distribute();
   }
 
-  async #dropBacklogIfStalled(): Promise<void> {
-    const previousCheckAt = this.#stallCheckedAt;
-    this.#stallCheckedAt = performance.now();
-    if (this.#stallCheckedAt - previousCheckAt <= WAIT_MS_MAX) return;
+  async #dropBacklog(): Promise<void> {
     this.#runningDrops++;
     await acceptBacklog(this.#server);
     this.#runningDrops--;

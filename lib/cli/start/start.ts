@@ -7,11 +7,14 @@ import cluster from 'node:cluster';
 import type { NodeOptions } from '../../config/options.js';
 import { joinedSecrets, type OptionSources, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
-import { coreOptions } from '../../node/core-options.js';
-import { type SeedRefusal, SHARED_IDENTITY_ADVICE } from '../../node/links/link-warnings.js';
-import { Node, type Reloadable } from '../../node/node.js';
+import { coreOptions } from '../../node/lifecycle/core-options.js';
+import { hasPeers } from '../../node/lifecycle/shutdown/successors.js';
+import type { Reloadable } from '../../node/lifecycle/starter.js';
+import { Node } from '../../node/node.js';
+import { type SeedRefusal, SHARED_IDENTITY_ADVICE } from '../../node/peers/links/link-warnings.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
 import { reportFailure } from '../output.js';
+import { receiveSignals } from './child-signals.js';
 import { nodeDirectories, unreadDataWarning } from './data-layout.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
@@ -62,7 +65,7 @@ async function runNode(given: NodeOptions, json: boolean, sources: OptionSources
       reject(
         new CommandError(
           'superseded',
-          `another process was started with the identity of this node; ${SHARED_IDENTITY_ADVICE}`,
+          `another process runs with the identity of this node; ${SHARED_IDENTITY_ADVICE}`,
         ),
       ),
     );
@@ -88,7 +91,7 @@ function withOwnDirectory(options: NodeOptions): NodeOptions {
 
 async function start(node: Node, options: NodeOptions, reporter: StartReporter, startedAt: number): Promise<void> {
   await node.start();
-  if (cluster.isWorker) joinGroup(node);
+  if (cluster.isWorker && node.state !== 'left') joinGroup(node);
   reporter.reportReady(options, performance.now() - startedAt);
 }
 
@@ -111,6 +114,7 @@ function refusalError({ seed, code, text }: SeedRefusal): UsageError {
 }
 
 function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: number) => void): void {
+  receiveSignals();
   let signals = 0;
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.on(signal, () => {
@@ -118,12 +122,22 @@ function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: numb
       if (cluster.isWorker && signal === 'SIGINT') return;
       signals++;
       if (signals > 1) process.exit(EXIT_BY_SIGNAL[signal]);
-      if (!reporter.serving) return end(EXIT.done);
-      reporter.reportDraining();
-      node.close().then(
+      if (reporter.serving) reporter.reportDraining();
+      else reporter.silence();
+      (reporter.serving ? node.close() : abortJoin(node)).then(
         () => end(EXIT.done),
         () => end(EXIT.failed),
       );
     });
   }
+}
+
+/**
+ * Announces that the node leaves, or its peers would count it as failed. A node with history on disk just exits, because
+ * it has not handed that over, so its peers should expect it back.
+ */
+async function abortJoin(node: Node): Promise<void> {
+  const isKnown = (node.state === 'joining' || node.state === 'serving') && hasPeers(node.core);
+  const hasHistory = (node.restored?.channels ?? 0) > 0;
+  if (isKnown && !hasHistory) await node.drain();
 }

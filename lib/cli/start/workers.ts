@@ -12,10 +12,11 @@ import { type AddressInfo, createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { NodeOptions } from '../../config/options.js';
-import { bareAddress, listenUrl } from '../../node/listen-url.js';
 import type { Node } from '../../node/node.js';
+import { bindAddress, listenUrl } from '../../node/process/net/listen-url.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
 import { colour, escaped, logTime, note, printJson, printLine } from '../output.js';
+import { signalChild } from './child-signals.js';
 import { nodeDirectories, unreadDataWarning } from './data-layout.js';
 import { onHangup } from './hangup.js';
 import { describeExit, MAIN } from './processes.js';
@@ -53,7 +54,9 @@ export function joinGroup(node: Node): void {
   // the empty callback ignores the error that occurs if the primary process has ended
   const send = (message: WorkerMessage): void => void process.send?.(message, undefined, {}, () => undefined);
   const othersEnded = new Promise<void>((resolve) => {
-    process.on('message', ({ halod }: PrimaryMessage, socket) => {
+    process.on('message', ({ halod }: Partial<PrimaryMessage>, socket) => {
+      // on Windows, signals arrive as messages too
+      if (halod === undefined) return;
       if (halod === 'last') return resolve();
       // confirm before reading from the socket, because another worker could not serve a partly read connection
       send({ halod: 'taken' });
@@ -160,7 +163,7 @@ class WorkerGroup {
       this.#serving.set(index, message);
       this.#sharedPort.add(worker);
       const hasMissedReload = this.#mustReload.delete(worker);
-      if (hasMissedReload) worker.process.kill('SIGHUP');
+      if (hasMissedReload) signalChild(worker.process, 'SIGHUP');
       // the port opens only now, because nodes that have it as a seed must find a worker behind it
       this.#sharedPort.listen(this.#options.host, this.#portNumber).then(onReady, (error) => this.#abort(error));
     });
@@ -283,19 +286,19 @@ class WorkerGroup {
 
   #reload(): void {
     for (const [index, worker] of this.#workers) {
-      if (this.#serving.has(index)) worker.process.kill('SIGHUP');
+      if (this.#serving.has(index)) signalChild(worker.process, 'SIGHUP');
       else this.#mustReload.add(worker);
     }
   }
 
   #signalAll(signal: NodeJS.Signals): void {
-    for (const worker of this.#workers.values()) worker.process.kill(signal);
+    for (const worker of this.#workers.values()) signalChild(worker.process, signal);
   }
 }
 
 /** Resolves to `port`, or to a free one if it is 0. Rejects if the port is taken. */
 async function probePort(host: string, port: number): Promise<number> {
-  const probe = createServer().listen({ host: bareAddress(host), port, exclusive: true });
+  const probe = createServer().listen({ host: bindAddress(host), port, exclusive: true });
   await once(probe, 'listening').catch((error: Error) => {
     throw Object.assign(error, { port, address: host });
   });

@@ -4,12 +4,16 @@
  */
 
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../base/errors.js';
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
 import { Connection, type ConnectionTarget, errorOfClose, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';
 import { PublishSender } from './publish-sender.js';
 import { Token } from './token.js';
+
+/** The close code for a frame that is too large to read (RFC 6455). */
+const CLOSED_TOO_BIG = 1009;
 
 export abstract class BaseCore {
   readonly token: Token;
@@ -104,6 +108,7 @@ export abstract class BaseCore {
     if (m.type === 'connected') {
       this.token.onAccepted();
       this.sender.connectionProblem = undefined;
+      this.sender.messageSize = m.messageSize ?? PUBLIC_LIMITS.dataBytesMax;
     }
     this.handle(c, m, now);
   }
@@ -111,6 +116,8 @@ export abstract class BaseCore {
   onClose(conn: ConnectionId, code: number, reason: string, now: number): void {
     const c = this.connections.get(conn);
     if (!c) return;
+    // every node would refuse this `connect` again
+    if (code === CLOSED_TOO_BIG && c.phase === 'greeting') [code, reason] = [CLOSE.tooLarge, 'the token is too long'];
     this.#remove(c);
     this.sender.connectionProblem = `the connection to ${c.url} failed (${code}${reason && `: ${reason}`})`;
     this.onLost(c, code, reason, now);

@@ -17,6 +17,9 @@ import { ChannelReader, forApplication } from './reader.js';
 
 export class ChannelReaders {
   nextWakeAt = NEVER;
+  /** The channels that the server has chosen. Like the user's own, they are read without a subscription of the application. */
+  readonly chosen = new Set<string>();
+  #refreshedAt = 0;
   readonly #ports: ClientPorts;
   readonly #core: BaseCore;
   readonly #manager: ConnectionManager;
@@ -26,7 +29,7 @@ export class ChannelReaders {
   readonly #notResumed: Map<string, ExportedChannel>;
   /** Where to start reading the user's own channel; undefined for the default. */
   #ownAfter: After | undefined;
-  readonly #channelsMax: number;
+  #channelsMax: number;
   readonly #readers = new Map<string, ChannelReader>();
 
   constructor(
@@ -52,13 +55,13 @@ export class ChannelReaders {
   /** The default of `after` is the position in the restored state, or `now`. `members` is null without presence. */
   subscribe(channel: string, after: After | undefined, members: ChannelMembers | null): void {
     const existing = this.#readers.get(channel);
-    if (existing && !existing.isOwn)
+    if (existing?.isWanted && !existing.isOwn)
       throw new HalodError('bad-request', `the client is already subscribed to ${channel}`);
-    // the client already reads the user's own channel, so only the members may have to be added
+    // the client already reads the channel, but a chosen one must report `subscribed` like any other
     if (existing && after === undefined) {
       existing.isWanted = true;
       existing.members = members;
-      if (members) this.#subscribeOnAll(existing);
+      if (members || !existing.isOwn) this.#subscribeOnAll(existing);
       return;
     }
     // as on the nodes, the user's own channel does not count
@@ -80,6 +83,11 @@ export class ChannelReaders {
     if (reader === undefined) return;
     reader.isWanted = false;
     if (reader.isOwn) return;
+    if (this.chosen.has(channel)) {
+      // subscribing again removes the client's presence state
+      reader.members = null;
+      return this.#subscribeOnAll(reader);
+    }
     this.#readers.delete(channel);
     this.#unsubscribeOnAll(channel);
   }
@@ -125,6 +133,7 @@ export class ChannelReaders {
     // after a login or logout, the previous user's channel becomes an ordinary channel
     if (previous && previous.channel !== `@${user}`) {
       previous.isOwn = false;
+      this.#leaveChosen([]);
       if (!previous.isWanted) this.#readers.delete(previous.channel);
     }
     if (user !== '') {
@@ -192,6 +201,49 @@ export class ChannelReaders {
     if (m.end !== undefined) this.#onChannelEnd(reader, m.end === 'error' ? m.data : undefined, now);
   }
 
+  onChosen({ channels, refreshedAt, limit, error }: ServerMessageOf<'subscriptions'>): void {
+    // during a move, one node may lag behind the other
+    if (this.#manager.next && refreshedAt < this.#refreshedAt) return;
+    this.#refreshedAt = refreshedAt;
+    this.#channelsMax = limit;
+    this.#leaveChosen(channels);
+    for (const { channel, after } of channels) {
+      if (this.chosen.has(channel)) continue;
+      const reader = this.#readers.get(channel);
+      try {
+        if (!reader) {
+          this.subscribe(channel, this.#notResumed.has(channel) ? undefined : after, null);
+          this.#readers.get(channel)!.isWanted = false;
+        }
+        this.chosen.add(channel);
+        const formerStart = reader && this.#moveToChosenStart(reader, after);
+        this.#ports.onChosen?.(channel, after, formerStart);
+      } catch (tooMany) {
+        error ??= tooMany as HalodError;
+      }
+    }
+    if (error) this.#ports.onProblem(error);
+  }
+
+  /** The reader now serves the client's listeners, so a subscription must not decide its start. Returns the start that one gave. */
+  #moveToChosenStart(reader: ChannelReader, after: After): After | undefined {
+    const restored = this.#notResumed.get(reader.channel);
+    const start = restored?.position ?? after;
+    const formerStart = reader.resumeAfter;
+    if (reader.started || start === formerStart) return;
+    reader.startAt(start, restored);
+    this.#subscribeOnAll(reader);
+    return reader.hasDefaultStart ? undefined : formerStart;
+  }
+
+  #leaveChosen(kept: readonly { readonly channel: string }[]): void {
+    for (const channel of this.chosen) {
+      if (kept.some((each) => each.channel === channel)) continue;
+      this.chosen.delete(channel);
+      if (!this.#readers.get(channel)?.isWanted) this.unsubscribe(channel);
+    }
+  }
+
   onMembers(m: ServerMessageOf<'members' | 'members-changed'>): void {
     const change = this.membersOf(m.channel)?.onMessage(m);
     if (change) this.#ports.onMembers(m.channel, change);
@@ -248,12 +300,14 @@ export class ChannelReaders {
     const { reader } = subscription;
     // the client has unsubscribed meanwhile
     if (!reader) return void c.onAnswer(channel);
-    const willRetry = error.retry || this.#tryNewToken(reader, error);
+    // during a move, one node may not know yet that the server has chosen the channel
+    const isTemporary = error.retry || (this.#manager.next && this.chosen.has(channel));
+    const willRetry = isTemporary || this.#tryNewToken(reader, error);
     if (!willRetry) return this.#endRefusedSubscription(channel, error, now);
     // the subscription counts as unanswered until it is active, so that a move waits for it
     if (subscription.unanswered === 0) c.expectAnswer(channel, reader);
     // `onToken` retries a subscription that waits for a token
-    if (!error.retry) return;
+    if (!isTemporary) return;
     reader.retryAt = now + CLIENT_LIMITS.resubscribeMs * (0.5 + this.#ports.random.next());
     this.nextWakeAt = Math.min(this.nextWakeAt, reader.retryAt);
   }
@@ -337,6 +391,7 @@ export class ChannelReaders {
   /** Sends no `unsubscribe`, because the nodes have already ended the subscription. */
   #endRefusedSubscription(channel: string, error: ErrorBody, now: number): void {
     for (const c of this.#core.connections.values()) c.channels.delete(channel);
+    this.chosen.delete(channel);
     this.#deleteReader(channel, error, now);
   }
 

@@ -1,6 +1,7 @@
 /** One connection of a client or publisher: its phases, when to ping it, and how to react when it is closed. */
 
 import { CLOSE, ERRORS, type ErrorBody, type ErrorCode } from '../../base/errors.js';
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ClientMessage, ServerMessageOf } from '../../wire/messages.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
@@ -54,6 +55,7 @@ export class Connection {
   spreadMs = 0;
   /** The node's release supports keys and edits. */
   knowsKeys = false;
+  messageSize = 0;
   /** The user as whom the node serves this connection; '' if it is anonymous. */
   user = '';
   /** The node's id; '' until the node has stated it. */
@@ -114,6 +116,7 @@ export class Connection {
     this.user = m.user;
     this.nodeUrl = m.url || this.url;
     this.knowsKeys = m.keys === true;
+    this.messageSize = m.messageSize ?? PUBLIC_LIMITS.dataBytesMax;
     this.spreadMs = m.spreadMs;
     if (this.phase !== 'ready') this.phaseAt = now;
     this.phase = 'ready';

@@ -142,6 +142,8 @@ export class ClientCore extends BaseCore implements ManagedCore {
         return this.readers.onMessage(c, m, now);
       case 'subscribed':
         return this.readers.onSubscribed(c, m, now);
+      case 'subscriptions':
+        return this.readers.onChosen(m);
       case 'position':
         return this.readers.onPosition(c, m);
       case 'gap':

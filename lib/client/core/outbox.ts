@@ -13,6 +13,7 @@ import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { decodeBase64 } from '../../wire/base64.js';
 import type { PublishOutcome, ServerMessage } from '../../wire/messages.js';
+import { tooLarge } from '../../wire/payload.js';
 import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import type { ClientCore } from './core.js';
@@ -310,7 +311,8 @@ export class Outbox {
     sending.isInFlight = true;
     sending.retryAt = now + TIMEOUTS.answerMs + Math.min(pacedCharsOf(saved), UPLOAD_MS_MAX);
     const data = typeof message.data === 'string' ? message.data : decodeBase64(message.data[0]);
-    c.send({ type: 'publish', ref, author: c.user, messages: [{ ...message, data, ageMs }] });
+    if (data.length > c.messageSize) this.#onAnswer(key, ref, { error: tooLarge('data', c.messageSize).toBody() }, now);
+    else c.send({ type: 'publish', ref, author: c.user, messages: [{ ...message, data, ageMs }] });
     return true;
   }
 

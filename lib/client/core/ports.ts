@@ -69,6 +69,8 @@ export interface ClientPorts extends ConnectionPorts {
   onGap(gap: ClientGap, before: After): void;
   /** A subscription is active, for the first time or again. `recovered`: no message was missed before `position`. */
   onSubscribed(channel: string, position: string, recovered: boolean): void;
+  /** The server has added a channel at `after`. If that has moved its reader, the application had asked for `formerStart`. */
+  onChosen?(channel: string, after: After, formerStart: After | undefined): void;
   /** The channel's members have changed, or are known for the first time. */
   onMembers(channel: string, change: MembersChange): void;
   /** The subscription has ended for good; without an error if the channel has ended or the application closes the client. */

@@ -5,9 +5,11 @@
  */
 
 import { type ErrorBody, HalodError } from '../../base/errors.js';
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import { remember } from '../../base/remember.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
+import { tooLarge } from '../../wire/payload.js';
 import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
@@ -30,13 +32,18 @@ interface FrameDraft {
 
 /** 16 characters in base64url. */
 const PUBLISHER_NAME_BYTES = 12;
-/** A stand-in connection id for keys and edits that an older node would store as ordinary messages. Its frames fail locally. */
+/**
+ * A stand-in connection id for keys and edits that an older node would store as ordinary messages. Its frames fail locally.
+ * So do those of an id below it, which is the negated limit of a node for which the messages are too large.
+ */
 const NOWHERE = 0;
 const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
   /** The latest connection error, cleared when a node accepts a connection. It explains why a publish was never sent. */
   connectionProblem: string | undefined;
+  /** The limit of the node that has last accepted a connection. Until then, any message may fit. */
+  messageSize: number = PUBLIC_LIMITS.largeDataBytesMax;
   readonly #ports: ConnectionPorts;
   /** The application's deadline, which is strict. The default one is extended while earlier publishes succeed. */
   readonly #deadlineMs: number | undefined;
@@ -235,7 +242,9 @@ export class PublishSender {
   }
 
   #addToFrame(drafts: Map<ConnectionId, FrameDraft>, c: Connection, publish: PendingPublish, now: number): void {
-    const conn = !c.knowsKeys && needsKeySupport(publish.item) ? NOWHERE : c.id;
+    let conn = !c.knowsKeys && needsKeySupport(publish.item) ? NOWHERE : c.id;
+    // the node would close the connection if the frame were too large as well
+    if (publish.item.data.length > c.messageSize) conn = -c.messageSize;
     let draft = drafts.get(conn);
     const isFull = draft?.publishes.length === CLIENT_LIMITS.frameMessagesMax;
     if (draft && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
@@ -256,7 +265,7 @@ export class PublishSender {
     const pacedChars = publishes.reduce((sum, publish) => sum + publish.pacedChars, 0);
     this.#frames.set(ref, { conn, ref, sentAt: now, pacedChars, publishes });
     const messages = publishes.map((publish) => publish.itemToSend(now));
-    if (conn === NOWHERE) this.onAnswer(ref, [], now, notUpgraded().toBody());
+    if (conn <= NOWHERE) this.onAnswer(ref, [], now, (conn ? tooLarge('data', -conn) : notUpgraded()).toBody());
     else this.#ports.send(conn, { type: 'publish', ref, messages });
   }
 

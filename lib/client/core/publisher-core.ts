@@ -123,7 +123,7 @@ export class PublisherCore extends BaseCore {
     const { tries } = this.#addressesByUrl.get(c.url)!;
     const retryAt = now + backoffMs(this.#options, tries, this.#ports.random.next());
     this.#addressesByUrl.set(c.url, { retryAt, tries: tries + 1, timeouts: c.timeouts });
-    this.#retryAt = Math.min(this.#retryAt, retryAt);
+    this.#retryBy(retryAt);
     if (this.token.shouldRenewAfter(c, code)) this.token.request();
     if (this.handleRefusal(code, reason, now)) return;
     this.#nextFetchAt = Math.min(this.#nextFetchAt, now + TABLE_RETRY_MS);
@@ -151,6 +151,11 @@ export class PublisherCore extends BaseCore {
     if (this.pending > 0) this.#ports.flushSoon();
   }
 
+  /** Only the earliest time is kept, so call this each time that a publish has to wait. */
+  #retryBy(time: number): void {
+    this.#retryAt = Math.min(this.#retryAt, time);
+  }
+
   // routing
 
   /** The connection to the owner, or else any other that is ready. Returns null if the publishes must wait. */
@@ -160,7 +165,10 @@ export class PublisherCore extends BaseCore {
       const { connection, tries } = this.#connectIfDue(owner, now);
       if (connection?.phase === 'ready') return connection;
       const isJustOpening = connection && tries === 0 && now < connection.phaseAt + OWNER_CONNECT_MS;
-      if (isJustOpening) return null;
+      if (isJustOpening) {
+        this.#retryBy(connection.phaseAt + OWNER_CONNECT_MS);
+        return null;
+      }
     }
     for (const c of this.connections.values()) if (c.phase === 'ready') return c;
     const configured = this.#options.urls.map((url) => this.#connectIfDue(url, now));
@@ -172,9 +180,9 @@ export class PublisherCore extends BaseCore {
 
   #connectIfDue(url: string, now: number): Address {
     const address = this.#addressesByUrl.get(url) ?? { retryAt: 0, tries: 0, timeouts: 0 };
+    if (now < address.retryAt) this.#retryBy(address.retryAt);
     if (address.connection !== undefined || now < address.retryAt || this.token.isMissing) return address;
     this.#addressesByUrl.set(url, address);
-    this.#retryAt = Math.min(this.#retryAt, now + OWNER_CONNECT_MS);
     address.connection = this.open({ url, relay: true, timeouts: address.timeouts }, now);
     return address;
   }

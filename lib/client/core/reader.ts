@@ -74,19 +74,19 @@ export class ChannelReader {
 
   constructor(channel: string, after: After, restored?: ExportedChannel) {
     this.channel = channel;
-    this.startAt(after);
-    for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: UNKNOWN_LOG });
+    this.startAt(after, restored);
   }
 
   /** Sets the start, and discards any earlier progress. */
-  startAt(after: After): void {
+  startAt(after: After, restored?: ExportedChannel): void {
     const isPosition = !isStartWord(after);
     this.#startWord = isPosition ? '' : after;
     this.#vector = new PositionVector(isPosition ? after : undefined);
     this.#isPositionKnown = isPosition;
     this.#publishers.clear();
     this.#ids.clear();
+    for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
+    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: UNKNOWN_LOG });
   }
 
   get startsNow(): boolean {

@@ -91,6 +91,8 @@ export class HttpReader {
   readonly #streams = new Set<AbortController>();
   #avoidPostUntil = 0;
   #heardAt = 0;
+  /** Identifies the channels that the server has chosen. A node with other ones sends those instead, with the status 202. */
+  #chosenDigest = '';
 
   constructor(host: ReaderHost, context: TransportContext, usesStreams: boolean) {
     this.#host = host;
@@ -192,8 +194,9 @@ export class HttpReader {
     };
     const response = await this.#request(batch, undefined, stream.signal).catch(onError);
     if (response === undefined) return;
-    if (!response.ok) {
+    if (response.status !== 200) {
       stopTimer();
+      this.#streams.delete(stream);
       return this.#onRefusal(batch, response);
     }
     this.#closeStreams(stream);
@@ -227,7 +230,7 @@ export class HttpReader {
     if (!signal) return this.#host.abortable((call) => this.#poll(batch, waitMs, call.signal));
     const starts = new Map(batch.map(([channel]) => [channel, this.#afterOf(channel)]));
     const response = await this.#request(batch, waitMs, signal);
-    if (!response.ok) return this.#onRefusal(batch, response).then(() => 0);
+    if (response.status !== 200) return this.#onRefusal(batch, response).then(() => 0);
     this.isDownloading = true;
     const text = await this.#download(response).finally(() => (this.isDownloading = false));
     const answer = this.#context.parseJson(text) as PollAnswer;
@@ -255,6 +258,7 @@ export class HttpReader {
 
   #deliver(message: ServerMessage, asked: ReadonlyMap<string, HttpSubscription>, source: 'stream' | 'poll'): void {
     const { channel } = message as { channel?: string };
+    if (message.type === 'subscriptions') this.#chosenDigest = message.digest;
     if (channel !== undefined) {
       const subscription = this.#subscriptions.get(channel);
       if (subscription === undefined || subscription !== asked.get(channel)) return;
@@ -285,7 +289,11 @@ export class HttpReader {
     }));
     // a URL states the wait in whole seconds, so a brief poll needs POST
     const isPost = this.#mayPost && (waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
-    const url = this.#host.urlFor(path, [parameter, ...(isPost ? [] : this.#queryOf(batch))]);
+    const url = this.#host.urlFor(path, [
+      parameter,
+      ['subscriptions', this.#chosenDigest],
+      ...(isPost ? [] : this.#queryOf(batch)),
+    ]);
     const body = isPost ? JSON.stringify({ channels, waitMs }) : undefined;
     // parallel polls leave no connections for repeats
     if (waitMs === SHARED_WAIT_MS) return this.#host.request(url, body, signal);
@@ -293,6 +301,7 @@ export class HttpReader {
   }
 
   async #onRefusal(batch: Batch, response: Response): Promise<void> {
+    if (response.status === 202) return this.#deliver(await response.json(), new Map(), 'poll');
     const { error, closeCode, isFromNode } = await refusalOf(response, this.#host.urlFor('', []));
     const [channel] = batch[0]!;
     // an earlier release (405) or a proxy (`CLOSED_ABNORMALLY`) may only refuse POST, so try GET

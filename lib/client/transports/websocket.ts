@@ -6,6 +6,7 @@ import type { Platform, PlatformSocket } from '../platform.js';
 import { decodeAllData, decodeFrame, encodeMessage } from './json.js';
 import type { HeaderOptions, OpenTransport, TransportConnection, TransportEvents } from './transport.js';
 
+const OPEN = 1;
 const SUBPROTOCOL = 'halod.v1.json';
 /** The longest frame sent, unless one message is longer. Nodes accept 1 MiB, and a character takes at most three bytes. */
 const FRAME_CHARS_MAX = 300_000;
@@ -72,8 +73,9 @@ class WebSocketTransport implements TransportConnection {
     this.#outgoingChars = 0;
     try {
       this.#socket.send(text);
-    } catch {
-      // the socket is closing, as the close event will report
+    } catch (error) {
+      // if the socket is closing, the close event will report that
+      if (this.#socket.readyState === OPEN) console.warn('halod: %s', error);
     }
   }
 

@@ -1,7 +1,7 @@
 /** Connects to the brokers of a Kafka cluster, and sends the requests that kafka.ts needs for one topic. */
-import { readFile } from 'node:fs/promises';
 import type { Broker, ClusterMetadata, Consumer, fetchV17, metadataV12, SASLOptions } from '@platformatic/kafka';
-import { libraryError, loadLibrary } from '../client-library.js';
+import { checkVersions, installedVersion, satisfies } from '../../libraries/versions.js';
+import { explainMissing, libraryError } from '../client-library.js';
 import {
   ANSWER_TIMEOUT_MS,
   checkParameters,
@@ -51,7 +51,7 @@ export async function kafkaConnector(
   settings: QueueSettings,
 ): Promise<(signal: AbortSignal, isPatient: boolean) => TopicConnection> {
   const { url, warn } = settings;
-  const library = await loadLibrary('Kafka', PACKAGE_RANGE, loadKafka);
+  const library = await loadKafka();
   checkParameters(settings, url.isSecure ? [...MECHANISM_PARAMETERS, ...TLS_PARAMETERS] : MECHANISM_PARAMETERS);
   if (url.path !== '' && url.path !== topic) warn('the path of the URL is ignored; the option topic names the topic');
   const mechanism = (parameterOf(url, ...MECHANISM_PARAMETERS) ?? 'PLAIN').toUpperCase() as SASLOptions['mechanism'];
@@ -182,16 +182,14 @@ function metadataOf({ clusterId, controllerId, brokers, topics }: metadataV12.Me
 }
 
 async function loadKafka(): Promise<KafkaLibrary> {
-  if (isBelow(process.versions.node, 22, 22))
+  if (!satisfies(process.versions.node, '>=22.22'))
     throw libraryError('Kafka', PACKAGE_RANGE, `needs Node 22.22 or later, not ${process.versions.node}`);
-  const manifest = new URL('../package.json', import.meta.resolve(PACKAGE));
-  const { version } = JSON.parse(await readFile(manifest, 'utf8')) as { version: string };
+  const library = await import(/* webpackIgnore: true */ '@platformatic/kafka').catch(
+    explainMissing('Kafka', PACKAGE_RANGE),
+  );
+  const version = installedVersion(PACKAGE);
   const problem = `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`;
-  if (isBelow(version, 2, 15)) throw libraryError('Kafka', PACKAGE_RANGE, problem);
-  return import('@platformatic/kafka');
-}
-
-function isBelow(version: string, majorMin: number, minorMin: number): boolean {
-  const [major, minor] = version.split('.').map(Number);
-  return major! < majorMin || (major === majorMin && minor! < minorMin);
+  if (version !== undefined && !satisfies(version, '>=2.15')) throw libraryError('Kafka', PACKAGE_RANGE, problem);
+  checkVersions(PACKAGE);
+  return library;
 }

@@ -83,8 +83,6 @@ from (
 
 const IN_THIS_DATABASE = 'database = (select oid from pg_database where datname = current_database())';
 const ID_MAX = String(2n ** 63n - 1n);
-/** The text of jsonb has a space after each comma and colon, so it may be half again as long as what the app wrote. */
-const JSON_TEXT = `coalesce(left(data::text, ${2 * PUBLIC_LIMITS.dataBytesMax}), 'null')`;
 const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")| /g;
 /** Stored positions have digests, so this must never change. */
 const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
@@ -107,11 +105,17 @@ export class OutboxTable {
   readonly #connection: PostgresConnection;
   readonly #isJsonb: boolean;
   readonly #literals: { readonly table: string; readonly sequence: string };
+  readonly #jsonSql: string;
   readonly #fieldsSql: readonly string[];
   readonly #hashesSql: string;
 
   /** @throws Error if the table cannot be read without missing rows */
-  static async open(connection: PostgresConnection, table: string, fields: readonly string[]): Promise<OutboxTable> {
+  static async open(
+    connection: PostgresConnection,
+    table: string,
+    fields: readonly string[],
+    messageSize: number,
+  ): Promise<OutboxTable> {
     const [row] = await queryTable(connection, table, describe(connection.literal(table)));
     const facts = JSON.parse(row![0]!) as TableFacts;
     const { name, sequence } = facts;
@@ -121,10 +125,15 @@ export class OutboxTable {
       throw new Error(`${name} needs the columns id (bigserial or an identity) and data (jsonb, json or text)`);
     if (!facts.is_in_order)
       throw new Error(`${sequence} hands out ids out of order; run: ALTER SEQUENCE ${sequence} INCREMENT 1 CACHE 1`);
-    return new OutboxTable(connection, facts, fields);
+    return new OutboxTable(connection, facts, fields, messageSize);
   }
 
-  private constructor(connection: PostgresConnection, facts: TableFacts, fields: readonly string[]) {
+  private constructor(
+    connection: PostgresConnection,
+    facts: TableFacts,
+    fields: readonly string[],
+    messageSize: number,
+  ) {
     this.name = facts.name;
     this.sequence = facts.sequence!;
     this.columns = facts.columns;
@@ -132,6 +141,8 @@ export class OutboxTable {
     this.#connection = connection;
     this.#isJsonb = facts.is_jsonb;
     this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
+    // the text of jsonb has a space after each comma and colon, so it may be half again as long as what the app wrote
+    this.#jsonSql = `coalesce(left(data::text, ${2 * messageSize}), 'null')`;
     this.#fieldsSql = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
     this.#hashesSql = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#fieldsSql})::text)`}`;
   }
@@ -144,7 +155,7 @@ export class OutboxTable {
     const { table, sequence } = this.#literals;
     const wanted = last === ID_MAX ? gaps : [...gaps, [String(BigInt(last) + 1n), ID_MAX]];
     const [lows, highs] = [0, 1].map((end) => bigints(wanted.map((range) => range[end]!)));
-    const values = unreadable === undefined ? [JSON_TEXT, ...this.#fieldsSql] : [];
+    const values = unreadable === undefined ? [this.#jsonSql, ...this.#fieldsSql] : [];
     // the outer join returns the facts even without rows, and `offset 0` keeps the planner from inlining their subquery
     const rows = await this.#query(`
       select facts.*, page.* from (
@@ -178,7 +189,7 @@ export class OutboxTable {
   /** False if the row has a value that the server cannot send, such as text in an invalid encoding. */
   async canSend(id: string): Promise<boolean> {
     try {
-      await this.#query(`select ${[JSON_TEXT, ...this.#fieldsSql]} from ${this.name} t where id = ${BigInt(id)}`);
+      await this.#query(`select ${[this.#jsonSql, ...this.#fieldsSql]} from ${this.name} t where id = ${BigInt(id)}`);
       return true;
     } catch (error) {
       if (isDataException(error)) return false;
@@ -188,7 +199,7 @@ export class OutboxTable {
 
   /** Reads the data as bytes, so that one row with an invalid encoding cannot fail the others. */
   async readNewest(): Promise<EntryContent[]> {
-    const bytes = `encode(convert_to(${JSON_TEXT}, getdatabaseencoding()), 'base64')`;
+    const bytes = `encode(convert_to(${this.#jsonSql}, getdatabaseencoding()), 'base64')`;
     const rows = await this.#query(`select ${bytes} from ${this.name} order by id desc limit ${SAMPLE_ENTRIES}`);
     return rows.map(([text]) => ({ json: Buffer.from(text!, 'base64').toString() }));
   }

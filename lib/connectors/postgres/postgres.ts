@@ -9,7 +9,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
 import { fieldsIn } from '../../config/source-fields.js';
-import { loadLibrary } from '../client-library.js';
+import { checkVersions } from '../../libraries/versions.js';
+import { explainMissing } from '../client-library.js';
 import { checkParameters, parameterOf, QueueServers, type QueueSettings } from '../connection.js';
 import { FieldCheck } from '../field-check.js';
 import { PageSize } from '../page-size.js';
@@ -41,17 +42,19 @@ const SWEEP_INTERVAL_MS = 100;
 const TABLE_CHECK_MS = 1_000;
 
 export async function outboxReader(table: string, settings: QueueSettings): Promise<Source['read']> {
-  const { default: pg } = await loadLibrary('PostgreSQL', 'pg@8', () => import('pg'));
-  const { url, channel } = settings;
+  const { default: pg } = await import(/* webpackIgnore: true */ 'pg').catch(explainMissing('PostgreSQL', 'pg@8'));
+  const { url, channel, messageSize } = settings;
+  checkVersions('pg');
   checkParameters(settings, PARAMETERS);
   const servers = new QueueServers(addressesOf(url));
-  const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(channel)];
+  const [pageSize, fieldCheck] = [new PageSize(messageSize), new FieldCheck(channel)];
   return async function* (given, signal) {
     const saved = given as SavedPosition | undefined;
     const outbox = await servers.connect(signal, async (address) => {
       const connection = await PostgresConnection.open(pg, url, address, signal);
       try {
-        return await OutboxTable.open(connection, await nameOf(connection, table, saved, settings), fieldsIn(channel));
+        const name = await nameOf(connection, table, saved, settings);
+        return await OutboxTable.open(connection, name, fieldsIn(channel), messageSize);
       } catch (error) {
         connection.close();
         throw error;

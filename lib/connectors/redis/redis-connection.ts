@@ -1,7 +1,8 @@
 /** Connects to the Redis server that has a stream, and checks that this server is up to date. */
 import { isIP } from 'node:net';
 import type { QueueAddress, SourceUrl } from '../../config/source-url.js';
-import { libraryError, loadLibrary } from '../client-library.js';
+import { checkVersions } from '../../libraries/versions.js';
+import { explainMissing, libraryError } from '../client-library.js';
 import {
   ANSWER_TIMEOUT_MS,
   checkParameters,
@@ -32,9 +33,10 @@ export async function redisConnector(
   settings: QueueSettings,
 ): Promise<(signal: AbortSignal) => Promise<RedisConnection>> {
   const { url, warn } = settings;
-  const library = await loadLibrary('Redis', PACKAGE_RANGE, () => import('redis'));
+  const library = await import(/* webpackIgnore: true */ 'redis').catch(explainMissing('Redis', PACKAGE_RANGE));
   if (library.RESP_TYPES === undefined)
     throw libraryError('Redis', PACKAGE_RANGE, 'needs the package redis 5.1 or later');
+  checkVersions('redis');
   checkParameters(settings, url.isSecure ? [...PARAMETERS, ...TLS_PARAMETERS] : PARAMETERS);
   if (Number(parameterOf(url, 'db') ?? databaseOf(url)) !== databaseOf(url))
     warn('the parameter db of the URL is ignored, because its path names another database');

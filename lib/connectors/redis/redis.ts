@@ -55,7 +55,7 @@ const UNCHECKED_CAVEAT =
 
 export async function streamReader(stream: string, settings: QueueSettings): Promise<Source['read']> {
   const connect = await redisConnector(stream, settings);
-  const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(settings.channel)];
+  const [pageSize, fieldCheck] = [new PageSize(settings.messageSize), new FieldCheck(settings.channel)];
   const hasDbParameter = settings.url.path === '' && databaseOf(settings.url) !== 0;
   return async function* (saved, signal) {
     const position = positionOf(stream, saved as StreamPosition | undefined, hasDbParameter);

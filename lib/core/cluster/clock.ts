@@ -37,6 +37,7 @@ export class ClusterClock {
   /** The cluster's time minus this node's monotonic clock; null before the first use. */
   #offsetMs: number | null = null;
   #beganAt = Number.POSITIVE_INFINITY;
+  #wasCompared = false;
   readonly #peers = new Map<NodeId, PeerClock>();
 
   constructor(wallNow: () => number) {
@@ -63,10 +64,9 @@ export class ClusterClock {
     this.#beganAt = Math.min(this.#beganAt, Math.floor(time));
   }
 
-  /** This clock was compared with at least one peer's, so it no longer depends on this node alone. */
+  /** This clock was compared with at least one peer's, which stays true after that peer has left. */
   get wasCompared(): boolean {
-    for (const { aheadMs } of this.#peers.values()) if (aheadMs !== undefined) return true;
-    return false;
+    return this.#wasCompared;
   }
 
   /** The most by which a peer's clock is ahead. It is capped, because a larger difference is about to be corrected. */
@@ -99,6 +99,7 @@ export class ClusterClock {
     const aheadMs = isQuick ? estimateAheadMs(time - this.at(now), roundTripMs, previous?.aheadMs) : previous?.aheadMs;
     this.#peers.set(peer, { sentAt, receivedAt: now, aheadMs });
     if (echo !== null) this.lowerBeganAt(echo.beganAt);
+    this.#wasCompared ||= isQuick;
     if (isQuick) this.#adjustToMedian(now);
     return echo === null || previous === undefined;
   }

@@ -29,6 +29,8 @@ export interface NodeInfo {
   readonly connections: number;
   /** The release of halod that it runs. */
   readonly version: string;
+  /** Its option `deployment`, if it has one. A long name is shortened to 16 characters. */
+  readonly deployment?: string;
 }
 
 /** The cluster as one node sees it. This is the response of `GET /v1/cluster`. */

@@ -1,6 +1,7 @@
 /** Looks up the owner and the copies of a channel, the home of a user, and the nodes of the cluster. */
 import type { NodeId } from '../../wire/ids.js';
 import type { ChannelLocation, ClusterInfo } from './cluster-info.js';
+import { deploymentOf, releaseOf } from './membership/deployment-label.js';
 import type { Membership } from './membership/membership.js';
 import { isLive, type Member } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
@@ -124,7 +125,8 @@ export class Directory {
         zone: record.zone,
         slots: slotCounts[i]!,
         connections: id === self.id ? connections : this.#network.connectionsOf(id),
-        version: record.version,
+        version: releaseOf(record),
+        ...(deploymentOf(record) !== '' && { deployment: deploymentOf(record) }),
       })),
       owners,
     };

@@ -6,6 +6,7 @@
 import { remember } from '../../base/remember.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { Slices } from '../runtime/slices.js';
+import { deploymentOf } from './membership/deployment-label.js';
 import type { Membership } from './membership/membership.js';
 import type { Member } from './membership/types.js';
 import { LayoutCache } from './table/layout.js';
@@ -63,6 +64,11 @@ export class Placement {
 
   get table(): Table {
     return this.#table;
+  }
+
+  /** The live members of the table. */
+  owners(): NodeId[] {
+    return this.table.members.filter(({ live }) => live).map(({ id }) => id);
   }
 
   /** The table after all pending joins and drains; null if there are none. It stays set until it is adopted. */
@@ -159,7 +165,13 @@ export class Placement {
       if (record.state === 'joining' && !hasJoined(member)) continue;
       if (hasLeft(member)) continue;
       // a member that this node has not met may not exist (unmet-members.ts), so it gets no slots yet
-      members.push({ id: member.id, weight: record.weight, zone: record.zone, live: state !== 'failed' && met });
+      members.push({
+        id: member.id,
+        weight: record.weight,
+        zone: record.zone,
+        deployment: deploymentOf(record),
+        live: state !== 'failed' && met,
+      });
     }
     return members;
   }

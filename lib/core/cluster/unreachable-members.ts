@@ -7,7 +7,7 @@ import { isLive } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
 
 const CHECK_INTERVAL_MS = 250;
-/** A longer pause between two checks was a stall of this node, which says nothing about its peers. */
+/** A longer pause was a stall of this node, which says nothing about its peers. */
 const COUNTED_PAUSE_MS_MAX = 1_000;
 /** After this time, a briefly broken link would have reconnected, and a dead member would be suspected. */
 const BROKEN_LINK_MS = 2_000;
@@ -27,36 +27,34 @@ interface UnreachableParts {
 export class UnreachableMembers {
   readonly #parts: UnreachableParts;
   readonly #suspicionMs: number;
-  /** For how long each live member has been suspected or without a link. */
-  #silentMs = new Map<NodeId, number>();
-  /** The unreachable members. Invariant: each is also in `#silentMs`. */
+  /** Since when each live member has been suspected or without a link, in the time without stalls. */
+  #silentSince = new Map<NodeId, number>();
+  /** The unreachable members. Invariant: each is also in `#silentSince`. */
   readonly #ids = new Set<NodeId>();
-  #checkedAt = 0;
 
   constructor(parts: UnreachableParts, leaseMs: number) {
     this.#parts = parts;
     this.#suspicionMs = SUSPICION_LEASES * leaseMs;
-    parts.timers.every(CHECK_INTERVAL_MS, (now) => this.#check(now), NOT_URGENT);
+    const runningTime = parts.timers.stalls.withoutStalls(COUNTED_PAUSE_MS_MAX);
+    parts.timers.every(CHECK_INTERVAL_MS, () => this.#check(runningTime()), NOT_URGENT);
   }
 
   get ids(): ReadonlySet<NodeId> {
     return this.#ids;
   }
 
-  #check(now: number): void {
+  #check(time: number): void {
     const { membership, network, ports } = this.#parts;
-    const passedMs = Math.min(now - this.#checkedAt, COUNTED_PAUSE_MS_MAX);
-    const previous = this.#silentMs;
-    this.#checkedAt = now;
-    this.#silentMs = new Map();
+    const previous = this.#silentSince;
+    this.#silentSince = new Map();
     this.#ids.clear();
     for (const member of membership.members()) {
       const { id } = member;
       const isSuspected = member.state === 'suspect';
       if (!isLive(member) || !(isSuspected || network.isUnreachable(id))) continue;
-      const silentMs = previous.has(id) ? previous.get(id)! + passedMs : 0;
-      this.#silentMs.set(id, silentMs);
-      if (silentMs < (isSuspected ? this.#suspicionMs : BROKEN_LINK_MS)) continue;
+      const since = previous.get(id) ?? time;
+      this.#silentSince.set(id, since);
+      if (time - since < (isSuspected ? this.#suspicionMs : BROKEN_LINK_MS)) continue;
       this.#ids.add(id);
       if (!isSuspected) ports.onUnreachable?.(id, member.record.url);
     }

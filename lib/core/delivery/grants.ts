@@ -21,6 +21,13 @@ export interface Grants {
   readonly isApp?: true;
   /** Present if an app decides about each channel that the patterns allow. */
   readonly decisions?: Decisions;
+  /** Present if the app chooses the user's channels. The client may read these, whatever the other fields say. */
+  readonly chosen?: ChosenGrants;
+}
+
+export interface ChosenGrants {
+  /** When the node asked and the app listed this channel, in milliseconds since 1970; undefined if it did not list it. */
+  allowedAt(channel: string): number | undefined;
 }
 
 export type Action = 'subscribe' | 'publish';

@@ -1,4 +1,4 @@
-/** The options of the core. node/core-options.ts derives them from those of the node. */
+/** The options of the core. node/lifecycle/core-options.ts derives them from those of the node. */
 
 import type { MembershipOptions } from '../cluster/membership/options.js';
 import type { ScalingOptions } from '../cluster/scaling/options.js';
@@ -19,6 +19,8 @@ export interface CoreOptions {
   readonly clientsMax?: number;
   /** The default is `LIMITS.channelsPerSession`. */
   readonly channelsPerSession?: number;
+  /** For the `connected` message. Absent unless `--message-size` is raised. */
+  readonly messageSize?: number | undefined;
   /** How many of `sessionsPerSecond` may be moved here from other nodes. The default is all. */
   readonly movesPerSecond?: number;
   readonly drainTimeoutMs: number;

@@ -1,5 +1,6 @@
 /** What the core needs from its host, which is a real node or the simulator, and what it reports to that host. */
 import type { HalodError } from '../../base/errors.js';
+import type { AppendResult, NewMessage } from '../../wire/entry/entry.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import type { ClusterEvent } from '../cluster/events.js';
 import type { SavedMembership } from '../cluster/membership/memory.js';
@@ -34,8 +35,12 @@ export interface NodePorts {
   readonly commits?: CommitWatcher;
   /** The list of revocations has changed, and should be stored. */
   revocationsChanged?(): void;
+  /** Present if the app chooses its users' channels. Calls `done`, in a later step, once their clients have the new ones. */
+  readonly chooseAgain?: ((users: readonly string[], done: () => void) => void) | undefined;
   /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */
   readonly onRefusal?: (account: string, error: HalodError) => void;
+  /** Asked before a message that may be large enters the cluster at this node. Returns a refusal, or null to accept it. */
+  readonly admitLarge?: (message: NewMessage) => AppendResult | null;
   /** Reports the latency of a publish that entered the cluster at this node. It is called on the hot path. */
   readonly onPublishAnswered?: (ms: number) => void;
   /** Answers a question of `Core.inspect`, as work for slices.ts. It may read the core, and must not throw. */
@@ -75,6 +80,8 @@ export interface NodePorts {
   /** The wall clock of this machine, in milliseconds since 1970. It may be wrong, and may jump. */
   wallNow(): number;
   onStateChange(state: NodeState): void;
+  /** A draining node stays a member while this is true, so that its app can still use it. The host limits the time. */
+  isAppBusy?(): boolean;
   onDrainProgress(progress: DrainProgress): void;
   /**
    * Other nodes know a later `generation` of this node. A process that has just started chose too low a generation, and must

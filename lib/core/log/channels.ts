@@ -12,8 +12,9 @@ import type { Table } from '../cluster/table/table.js';
 import { COST_PER_SHARE } from '../runtime/slices.js';
 import type { Timers } from '../runtime/timers.js';
 import type { EntryRequest } from './append.js';
+import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable } from './faults/damage.js';
+import { type FaultNote, nameOf } from './faults/notes.js';
 import { ClusterHealth } from './health.js';
-import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable, openDamage } from './journal/damage.js';
 import { Journal } from './journal/journal.js';
 import type { ChannelsOptions } from './options.js';
 import { CommitReplay } from './owner/commit-replay.js';
@@ -26,14 +27,15 @@ import { Delivery } from './replication/commits.js';
 import { Copies, ROLE } from './replication/copies.js';
 import { FormerSlots } from './replication/former-slots.js';
 import { Lease } from './replication/lease.js';
-import { NO_REQUEST } from './replication/peer.js';
+import { NO_REQUEST, type Peer } from './replication/peer.js';
 import { Receiver } from './replication/receiver.js';
+import { Refill } from './replication/refill.js';
 import { Sender } from './replication/sender.js';
 import { SlotChecks } from './replication/slot-checks.js';
 import { copyStore } from './replication/slot-copy.js';
-import { SlowDisk } from './replication/slow-disk.js';
 import { Succession } from './replication/succession.js';
 import type { SyncBarrier } from './replication/sync-barrier.js';
+import { Withdrawal } from './replication/withdrawal.js';
 import { Eviction } from './retention/eviction.js';
 import { LimitChanges } from './retention/limit-changes.js';
 import { Retention } from './retention/retention.js';
@@ -70,10 +72,11 @@ export class Channels {
   readonly store: ChannelStore;
   readonly copies: Copies;
   readonly lease: Lease;
+  readonly withdrawal: Withdrawal;
   readonly health: ClusterHealth;
   readonly limitChanges: LimitChanges;
+  readonly refill: Refill;
   readonly #ports: ChannelsPorts;
-  readonly #slowDisk: SlowDisk;
   readonly #delivery: Delivery;
   readonly #owner: Owner;
   readonly #receiver: Receiver;
@@ -95,12 +98,11 @@ export class Channels {
   /** A peer has pushed entries since the last flush, so channels or memory may be over their limits. */
   #hasReceived = false;
   #earlyFlushError: Error | null = null;
-  #hasRestoredAllSynced = false;
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
     this.copies = new Copies(options, self, ports);
-    this.#slowDisk = new SlowDisk(options, this.copies, { ...ports, health: () => this.health });
+    this.withdrawal = new Withdrawal(options, this.copies, { ...ports, health: () => this.health });
     this.lease = new Lease(this.copies, options.leaseMs, {
       onLapsed: () => {
         this.#delivery.onLeaseLapsed();
@@ -116,7 +118,7 @@ export class Channels {
         if (isWithdrawn) ports.warn?.(this.lease.isWithdrawnForDisk ? SLOW_DISK_WARNING : WITHDRAWN_WARNING);
         else ports.onWithdrawalEnded?.(now);
       },
-      slowDisk: this.#slowDisk,
+      withdrawal: this.withdrawal,
       idleMs: ports.idleMs,
       timers: ports.timers,
     });
@@ -155,6 +157,11 @@ export class Channels {
     this.#formerSlots = new FormerSlots(this.store, this.copies, health, ports.slices, () =>
       this.#journal?.compaction.eraseSoon(),
     );
+    this.refill = new Refill(this.store, this.copies, this.#receiver, {
+      ...ports,
+      receive: (peer, bytes, now) => this.#receive(peer, bytes, now),
+      onRefilled: () => this.#journal?.compaction.eraseSoon(),
+    });
     this.#startTimers(ports.timers);
   }
 
@@ -182,19 +189,12 @@ export class Channels {
     this.limitChanges.onRestored(now);
     if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
-    const wasDamaged = openDamage(this.store, now).has(this.copies.self.id);
-    this.#hasRestoredAllSynced = damage?.hasAllSynced === true && damaged === 0 && !wasDamaged;
     if (damaged > 0 || damage?.hasLostRecords) noteDamage(this.store, this.copies, now);
     this.#journal?.compaction.onRestored(damaged + (damage?.damagedPlaces ?? 0) > 0, now);
     const { entries: messages, channels, bytes } = this.store.sizes;
-    if (hadPeers || this.store.slots.length + this.store.closed.notes.size > 0) this.store.lone.end();
+    if (hadPeers || this.store.slots.length + this.store.faults.encoded.size > 0) this.store.lone.end();
     if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);
     return { messages, channels, bytes, damaged };
-  }
-
-  /** `JournalDamage.hasAllSynced` was true, all records were valid, and no earlier damage awaited its repair. */
-  get hasRestoredAllSynced(): boolean {
-    return this.#hasRestoredAllSynced;
   }
 
   // the members
@@ -253,12 +253,13 @@ export class Channels {
     this.lease.onPeerUp(now);
     const peer = this.copies.connect(id, generation, wire, now);
     this.#takeover.onPeerUp(peer);
+    this.refill.onPeerUp(peer);
     this.#onHoldersChange({ isUrgent: peer.isLive }, now);
   }
 
   /** Follows `onPeerUp`, once membership has sent its first message over the link. */
   onPeerGreeted(id: NodeId): void {
-    this.#slowDisk.ask(this.copies.peer(id));
+    this.withdrawal.ask(this.copies.peer(id));
   }
 
   onPeerDown(id: NodeId, now: number): void {
@@ -283,9 +284,7 @@ export class Channels {
     if (!peer.isUp) return;
     switch (m.type) {
       case 'push':
-        this.#formerSlots.finishDiscarding();
-        this.#hasReceived = true;
-        for (const stored of this.#receiver.push(peer, m.bytes, now)) this.#journal?.onReceived(stored);
+        this.#receive(peer, m.bytes, now);
         return peer.queueConfirmation(m.batch, now + (m.slackMs ?? 0));
       case 'confirm':
         return this.#receiver.onConfirm(peer, m.batch, m.refused, now);
@@ -305,13 +304,19 @@ export class Channels {
         this.#slotChecks.onInventory(peer, m.request, m.slots, m.held);
         return this.#takeover.onInventory(peer, m.request, m.held, now);
       case 'cover-ask':
-        return this.#slowDisk.onAsk(from);
+        return this.withdrawal.onAsk(from);
       case 'cover-grant':
-        this.#slowDisk.onGrant(from);
+        this.withdrawal.onGrant(from);
         return this.lease.update(now);
       default:
-        m satisfies never;
+        return this.refill.onMessage(peer, m, now);
     }
+  }
+
+  #receive(peer: Peer, bytes: Uint8Array, now: number): void {
+    this.#formerSlots.finishDiscarding();
+    this.#hasReceived = true;
+    for (const stored of this.#receiver.push(peer, bytes, now)) this.#journal?.onReceived(stored);
   }
 
   // publishers and readers
@@ -389,19 +394,19 @@ export class Channels {
     return closed;
   }
 
-  /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */
+  /** Call it when `store.faults` has changed. */
   writeNotes(): void {
     noteLossIfUnrepairable(this.store, this.copies, this.#ports.repairs(), this.#ports.slices.now);
-    this.#journal?.onNotesChanged(this.store.closed.notes);
+    this.#journal?.onNotesChanged(this.store.faults.encoded);
   }
 
   writeHold(hold: Hold): void {
     this.#journal?.onHoldChanged(hold);
   }
 
-  /** Writes only these notes, and returns once they would survive a crash of this process. */
-  writeNotesNow(notes: ReadonlyMap<string, number>): void {
-    this.#journal?.onNotesChanged(notes);
+  /** Writes only this note, and returns once it would survive a crash of this process. */
+  writeNoteNow(note: FaultNote, stamp: number): void {
+    this.#journal?.onNotesChanged(new Map([[nameOf(note), stamp]]));
     this.#journal?.flush();
   }
 
@@ -445,6 +450,7 @@ export class Channels {
     this.#keyUpkeep.sweep(now);
     this.#formerSlots.sweep(now);
     this.#takeover.sweep(now);
+    this.refill.sweep(now);
     forgetExpiredLoss(this.store, now);
     this.#journal?.compaction.check(now);
     const canBeReplaced = this.copies.livePeers().length >= this.copies.requiredHolders;
@@ -472,6 +478,7 @@ export class Channels {
 
   needsFlush(now: number): boolean {
     if (this.#earlyFlushError !== null || this.#hasReceived || this.#takeover.hasWork) return true;
+    if (this.store.shortfalls.hasChanges) return true;
     return this.#delivery.hasWork || this.copies.sendTimes.earliest <= now || (this.#journal?.hasWork ?? false);
   }
 
@@ -484,9 +491,10 @@ export class Channels {
     this.lease.update(now);
     this.#journal?.flush();
     // right after the write, so that the answers arrive before the next one
-    this.#slowDisk.askIfDue(now);
+    this.withdrawal.askIfDue(now);
     this.#barrier?.releaseSynced();
     this.#takeover.flush(now);
+    this.refill.announceChanges();
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);
@@ -512,6 +520,7 @@ export class Channels {
       ...this.#delivery.counters,
       totalBytes: this.store.totalBytes,
       underReplicated: this.#sender.unconfirmed(),
+      incompleteSlots: this.refill.countIncomplete(),
       evictedEarly: this.#eviction.evictedCount,
       twoOwners: this.#receiver.twoOwners,
     };

@@ -1,7 +1,7 @@
 /**
  * The one view of the cluster's health. A part that has to know whether this node can serve, whether entries may be
  * missing, whether another node may be writing, or whether a request may be outdated asks here. The class has no state
- * of its own: it combines the table, the links and the lease. test/core/log/health.test.ts has a table of situations
+ * of its own: it combines the table, the links and the lease. test/core/log/health.medium.test.ts has a table of situations
  * with the answer to each question.
  *
  * The lease (replication/lease.ts) is the time for which this node may act as an owner. No leader grants it: answers
@@ -30,13 +30,14 @@ const SLOW_DISK = new HalodError('unavailable', 'the disk of this node is too sl
 const TOO_FEW_NODES = new HalodError('copies', 'too few nodes are up to store messages');
 
 export const TOO_FEW_NODES_ADVICE =
-  'start another node, or restart this one with --when-short accept (in createNode: whenShort)';
+  'start another node, remove nodes that will never return with halod forget, or restart this one with --when-short accept (in createNode: whenShort)';
 
 export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
   readonly lease: Pick<
     Lease,
     | 'isValid'
+    | 'isHeld'
     | 'isLost'
     | 'isStale'
     | 'followsStall'
@@ -86,7 +87,8 @@ export class ClusterHealth {
    */
   whyCannotReach(owner: NodeId): HalodError | null {
     if (this.isCutOff) return this.outage;
-    if (!this.unreachableMembers.has(owner)) return null;
+    // without a lease, it is not clear yet whether the owner or this node is cut off
+    if (!this.lease.isHeld || !this.unreachableMembers.has(owner)) return null;
     return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${owner}`);
   }
 
@@ -163,7 +165,7 @@ export class ClusterHealth {
   /** Whether each committed entry should be on one of these nodes, because the others are too few to commit. */
   includesHolder(nodes: readonly NodeId[]): boolean {
     const { acks, whenShort } = this.#options;
-    const known = this.#withoutRetired([...this.#presentAndNextMembers(), ...this.#copies.missingSince.keys()]);
+    const known = this.#withoutRetired([...this.#presentAndNextMembers(), ...this.#copies.expectedBack]);
     // The fewest nodes that may have committed an entry. `whenShort` can let one node commit alone: always with
     // `accept`, and by default in a cluster of one or two. `requiredHolders` would only say what a commit needs now.
     const holdersMin = whenShort === 'accept' || known.length <= 2 ? 1 : acks;
@@ -215,11 +217,6 @@ export class ClusterHealth {
   /** The failed members are enough to commit entries, and they may still be running. */
   get mayBeSplit(): boolean {
     return this.#mayCommitAlone(this.awaitedMembers, this.#copies.requiredHolders);
-  }
-
-  /** Like `mayBeSplit`, but retired members count too. */
-  get mayBeSplitWithRetired(): boolean {
-    return this.#mayCommitAlone(this.#copies.failedMembers, this.#copies.requiredHolders);
   }
 
   /** Like `mayBeSplit`, but suspected members and absent joiners count too, because the other side may already have declared this side failed. */

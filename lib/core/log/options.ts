@@ -61,7 +61,7 @@ export interface ChannelsOptions {
   readonly fsync: 'second' | 'always';
   /** A node may act as an owner for this long after enough others have answered it (lease.ts). It follows from the membership's timing. */
   readonly leaseMs: number;
-  /** Whether a node that keeps stalling, or is blocked by its disk, leaves its slots to the others (repeated-stalls.ts, slow-disk.ts). */
+  /** Whether a node that keeps stalling, or is blocked by its disk, leaves its slots to the others (withdrawal.ts). */
   readonly mayWithdraw: boolean;
   /** A new owner waits this long before it asks other nodes what they hold, because the table may change back. */
   readonly takeoverDelayMs: number;
@@ -87,7 +87,7 @@ export interface ChannelsOptions {
   readonly idTtlMs: number;
   /** If a reader's position names a log that this node lacks, it searches at least this long before it reports a gap. */
   readonly lostLogSearchMs: number;
-  /** An empty channel or log is remembered this long. */
+  /** An empty channel or log is remembered this long, and a channel several times as long if there is room. */
   readonly emptyChannelTtlMs: number;
 }
 

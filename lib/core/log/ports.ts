@@ -29,12 +29,6 @@ export interface RepairFacts {
    * member.
    */
   isOutlived(failed: NodeId): boolean;
-  /**
-   * Decides whether a power failure of one zone explains the damage, and may write notes that send the decision to other
-   * nodes. If it returns false, the caller must note a loss. `damaged` has the stamp of each node's damage. `lacking` has
-   * those nodes, and the failed ones that may share entries with them.
-   */
-  tryToExcuseDamage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean;
 }
 
 /** What membership and the links know about other nodes. */
@@ -47,6 +41,8 @@ export interface PeerFacts {
   isSuspected(peer: NodeId): boolean;
   /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
   isReplaced(peer: NodeId): boolean;
+  /** The node is no longer a member, and is not expected back. */
+  isGone?(peer: NodeId): boolean;
   repairs(): RepairFacts;
   /** Members that this node has not reached for seconds, and that are not declared failed. */
   unreachableMembers(): ReadonlySet<NodeId>;
@@ -151,8 +147,6 @@ export interface JournalDamage {
   readonly damagedPlaces: number;
   /** Records are missing that may have been acknowledged. */
   readonly hasLostRecords: boolean;
-  /** The previous process synced what it committed in one zone, and no synced record is missing. Absent if that is unknown. */
-  readonly hasAllSynced?: boolean;
   /** Records are missing before the one just read, and no other node can have them, so logs skip the missing entries. */
   readonly acceptsHoles: boolean;
 }

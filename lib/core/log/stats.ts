@@ -2,6 +2,8 @@
 export interface ChannelStats {
   /** Entries that fewer than `acks` nodes hold, in slots that this node owns. */
   readonly underReplicated: number;
+  /** Slots of which this node lacks evicted entries, while another holder has evicted nothing. */
+  readonly incompleteSlots: number;
   /** Publishes that are not answered yet. */
   readonly inFlight: number;
   /** `bytes` counts towards `--history-memory`. `totalBytes` also includes the overhead that does not count. */

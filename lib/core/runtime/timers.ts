@@ -2,6 +2,7 @@
  * The timers of the core. The host has one real timer, which it sets to `nextAt` after each turn, and which calls `run`. Recurring
  * tasks run first, in the order in which they were added. One-shot timers follow by time, and then in the order in which they were set.
  */
+import { StallClock } from './stall-clock.js';
 import { Timer, TimerQueue } from './timer-queue.js';
 
 /** A time that never comes. */
@@ -19,6 +20,8 @@ interface RecurringTask {
 }
 
 export class Timers {
+  /** Its watchers learn of a stall before any timer fires. */
+  readonly stalls = new StallClock();
   readonly #clock: { readonly now: number };
   readonly #queue: TimerQueue;
   readonly #recurring: RecurringTask[] = [];
@@ -75,6 +78,7 @@ export class Timers {
   /** Runs what is due. A timer that is set by a one-shot timer's callback waits for the next call, even if it is due at once. */
   run(): void {
     const { now } = this.#clock;
+    this.stalls.onRunning(now);
     for (const { dueAt, run } of this.#recurring) if (dueAt() <= now) run?.(now);
     const { lastOrder } = this.#queue;
     for (let timer = this.#queue.first; timer && timer.at <= now && timer.order <= lastOrder; timer = this.#queue.first)

@@ -9,7 +9,12 @@ import type { SessionSink } from '../../core/clients/session/types.js';
 import { ALL_GRANTS } from '../../core/delivery/grants.js';
 import type { Entry } from '../../wire/entry/entry.js';
 import type { After, ServerMessage } from '../../wire/messages.js';
-import type { NodeContext } from '../node-context.js';
+import type { Boundary } from '../process/boundary.js';
+import type { CoreAccess } from '../process/core-queries.js';
+
+export interface AppSessionContext extends CoreAccess {
+  readonly boundary: Boundary;
+}
 
 export interface AppSessionPorts {
   onEntry(entry: Entry): void;
@@ -22,13 +27,13 @@ export interface AppSessionPorts {
 }
 
 export class AppSession implements SessionSink {
-  readonly #context: NodeContext;
+  readonly #context: AppSessionContext;
   readonly #ports: AppSessionPorts;
   readonly #session: Session;
   #pending: (() => void)[] = [];
   #hasEnded = false;
 
-  constructor(channel: string, after: After, context: NodeContext, ports: AppSessionPorts) {
+  constructor(channel: string, after: After, context: AppSessionContext, ports: AppSessionPorts) {
     this.#context = context;
     this.#ports = ports;
     const request = {

@@ -1,10 +1,11 @@
 /** The methods that a node offers to the app in whose process it runs. */
 
 import { EventEmitter } from 'node:events';
-import { WritableStream } from 'node:stream/web';
+import type { WritableStream } from 'node:stream/web';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { warnOfMisspellings } from '../../base/misspelling.js';
+import type { NodeOptions } from '../../config/options.js';
 import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { Core } from '../../core/core.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
@@ -19,7 +20,7 @@ import type {
   SentData,
 } from '../../wire/channel-types.js';
 import { checkMessageCount, wireMessageOf } from '../../wire/client/codec-json.js';
-import type { ConsumeOptions, GroupChannels, WorkHandler } from '../../wire/client/groups.js';
+import type { ConsumeOptions, GroupChannels, MessageOnlyHandler, WorkHandler } from '../../wire/client/groups.js';
 import type {
   ChannelInfo,
   ChannelList,
@@ -44,26 +45,45 @@ import type {
   StartOptions,
 } from '../../wire/queries.js';
 import { ChannelWriter, type WritableOptions } from '../../writer/channel-writer.js';
-import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
-import { readHistory, readPresence, readState } from '../core-queries.js';
-import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
-import { GroupService } from '../groups/group-service.js';
-import { Inspector } from '../inspection/inspector.js';
-import type { NodeContext } from '../node-context.js';
-import { AppWriterLink } from '../streams/app-link.js';
+import type { KickOptions, RevokeOptions, RevokeResult, Revoker } from '../access/auth/revoker.js';
+import { readHistory, readPresence, readState } from '../process/core-queries.js';
+import { type NodeEvents, PRESENCE_EVENTS } from '../process/events.js';
+import { GroupService } from '../services/groups/group-service.js';
+import { Inspector, type InspectorContext } from '../services/inspection/inspector.js';
+import type { PatternContext } from '../services/patterns/pages.js';
+import {
+  ALL_MESSAGES,
+  type AppPublishOptions,
+  deleteMessages,
+  draftOf,
+  type PublishContext,
+  publish,
+} from '../services/publish.js';
+import { AppWriterLink, type WriterContext } from './app-link.js';
+import { OpenStreams } from './open-streams.js';
 import { AppPatternSubscription } from './pattern-subscription.js';
-import { ALL_MESSAGES, type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
-import { AppSubscription } from './subscription.js';
+import { AppSubscription, type SubscriptionContext } from './subscription.js';
 
 /** How long a call waits for the node to serve. */
 const START_WAIT_MS = 10_000;
 
+export interface AppContext
+  extends PublishContext,
+    WriterContext,
+    SubscriptionContext,
+    PatternContext,
+    InspectorContext {
+  readonly revoker: Revoker;
+}
+
 export abstract class AppCalls extends EventEmitter<NodeEvents> {
   protected readonly groupService = new GroupService(() => this.context);
+  /** @internal */
+  readonly openStreams: OpenStreams = new OpenStreams(new Promise((resolve) => this.once('closed', resolve)));
   readonly #subscriptions = new Set<AppSubscription>();
   #whenServing: Promise<void>;
   readonly #patternSubscriptions = new Set<Pick<AppPatternSubscription, 'close'>>();
-  #rejectCalls!: (error: HalodError) => void;
+  #rejectCalls: (error: HalodError) => void = () => {};
   #hasServed = false;
   #isClosed = false;
   #wantsPresence = false;
@@ -127,7 +147,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     );
   }
 
-  protected abstract get context(): NodeContext;
+  protected abstract get context(): AppContext;
+  abstract readonly options: NodeOptions;
   /** What a node that does not serve yet is waiting for. @internal */
   protected abstract get awaited(): string;
   /** @internal */
@@ -146,7 +167,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     data: DataArgument<C, 'output', End, Key>,
     options: OptionsArgument<AppPublishOptions, End, Key> = {},
   ): Promise<PublishedResult> {
-    const draft = draftOf(channel, data, options);
+    const draft = draftOf(channel, data, options, this.options.messageSize);
     await this.#ready;
     return publish(this.context, draft);
   }
@@ -164,7 +185,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkMessageCount(channels.length);
     if (channels.length === 0) return [];
     // `any` stands in for the channels, each of which is checked later, so that a bad name fails alone
-    const draft = draftOf('any', data, options);
+    const draft = draftOf('any', data, options, this.options.messageSize);
     const names = [...channels];
     await this.#ready;
     const publishTo = async (channel: string): Promise<PublishedResult> => {
@@ -189,7 +210,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
-    return new WritableStream(
+    return this.openStreams.create(
       new ChannelWriter(channel, new AppWriterLink(() => this.#ready.then(() => this.context), channel, as)),
     );
   }
@@ -305,7 +326,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   consume<D = unknown, const R extends GroupChannels = GroupChannels>(
     name: string,
     reads: R,
-    handler: WorkHandler<ReceivedFrom<R, D>>,
+    handler: WorkHandler<ReceivedFrom<R, D>> | MessageOnlyHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
     return this.groupService.consume(name, reads, handler, options, () => this.#ready);
@@ -362,7 +383,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return this.context.revoker.disconnect(user);
   }
 
-  /** Calls `authorize` again for all subscriptions of a user, on all nodes, and ends those that `authorize` no longer allows. */
+  /**
+   * Asks `subscriptions` and `authorize` again about a user, on all nodes. Adds the newly chosen channels, and ends the
+   * subscriptions that are no longer chosen or allowed.
+   */
   async refresh(user: string): Promise<RevocationResult> {
     await this.#ready;
     return this.context.revoker.refresh(user);

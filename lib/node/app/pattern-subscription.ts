@@ -9,9 +9,8 @@ import { wireMessageOf } from '../../wire/client/codec-json.js';
 import type { PageAnswer, PageQuestion } from '../../wire/client/pattern-pages.js';
 import type { WireMessage } from '../../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
-import { readHistory } from '../core-queries.js';
-import type { NodeContext } from '../node-context.js';
-import { PendingReads, readPageOrState, UNSERVED } from '../patterns/pages.js';
+import { readHistory } from '../process/core-queries.js';
+import { type PatternContext, PendingReads, readPageOrState, UNSERVED } from '../services/patterns/pages.js';
 import { emitIsolated } from './subscription.js';
 
 /** The least time between two requests for a page. */
@@ -47,7 +46,7 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
   readonly #pendingReads = new PendingReads();
   #isUnserved = false;
 
-  constructor(match: string, options: PatternOptions, whenServing: () => Promise<NodeContext>) {
+  constructor(match: string, options: PatternOptions, whenServing: () => Promise<PatternContext>) {
     super();
     this.match = match;
     this.#reader = new PatternReader(this, {
@@ -75,7 +74,7 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
     return this.#reader[Symbol.asyncIterator]() as AsyncIterableIterator<WireMessage<T>>;
   }
 
-  async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: NodeContext): Promise<PageAnswer> {
+  async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: PatternContext): Promise<PageAnswer> {
     // without `match`, the question is for a page of one channel's state, to which the limit of 1 does not apply
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };

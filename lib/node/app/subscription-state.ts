@@ -8,9 +8,8 @@ import { ChannelState, type StateSource } from '../../reader/channel-state.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import { positionAfter } from '../../wire/entry/entry.js';
 import type { After, ServerMessage } from '../../wire/messages.js';
-import { readHistory } from '../core-queries.js';
-import type { NodeContext } from '../node-context.js';
-import { AppSession } from './app-session.js';
+import { readHistory } from '../process/core-queries.js';
+import { AppSession, type AppSessionContext } from './app-session.js';
 
 interface StateParent {
   /** The session is active, and begins at this position. */
@@ -24,13 +23,13 @@ export class SubscriptionState {
   readonly values = new Map<string, unknown>();
   closed = false;
   readonly #channel: string;
-  readonly #context: () => NodeContext;
+  readonly #context: () => AppSessionContext;
   readonly #parent: StateParent;
   readonly #state: ChannelState;
   #session: AppSession | undefined;
   #position: string | undefined;
 
-  constructor(channel: string, context: () => NodeContext, parent: StateParent) {
+  constructor(channel: string, context: () => AppSessionContext, parent: StateParent) {
     this.#channel = channel;
     this.#context = context;
     this.#parent = parent;

@@ -12,9 +12,13 @@ import { type Entry, positionAfter } from '../../wire/entry/entry.js';
 import { hasContent } from '../../wire/message-kind.js';
 import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
-import type { NodeContext } from '../node-context.js';
-import { AppSession } from './app-session.js';
+import type { Stats } from '../process/stats.js';
+import { AppSession, type AppSessionContext } from './app-session.js';
 import { SubscriptionState } from './subscription-state.js';
+
+export interface SubscriptionContext extends AppSessionContext {
+  readonly stats: Stats;
+}
 
 /** The events of an `AppSubscription`, each with the arguments that its listeners receive. */
 export interface AppSubscriptionEvents<T = unknown, Value = unknown> {
@@ -69,7 +73,7 @@ export class AppSubscription<T = unknown, Value = unknown>
    */
   readonly state: ReadonlyMap<string, Value>;
   readonly #channelState: SubscriptionState | undefined;
-  readonly #context: () => NodeContext;
+  readonly #context: () => SubscriptionContext;
   readonly #onClose: (subscription: AppSubscription) => void;
   #phase: Phase = 'detached';
   #session: AppSession | null = null;
@@ -80,7 +84,7 @@ export class AppSubscription<T = unknown, Value = unknown>
   constructor(
     channel: string,
     after: After,
-    context: () => NodeContext,
+    context: () => SubscriptionContext,
     onClose: (subscription: AppSubscription) => void,
     options: { readonly state?: boolean | undefined } = {},
   ) {

@@ -10,7 +10,7 @@ import { FairShares } from '../../core/runtime/memory/fair-shares.js';
 import { entryJson, wireMessageOf } from '../../wire/client/codec-json.js';
 import { type Entry, idToDelete } from '../../wire/entry/entry.js';
 import type { WireMessage } from '../../wire/messages.js';
-import type { NodeContext } from '../node-context.js';
+import type { CoreAccess } from '../process/core-queries.js';
 import type { AppCalls } from './calls.js';
 
 interface AwaitedMessage {
@@ -32,7 +32,7 @@ const AWAITED_CHARS_MAX = 32 * 1024 * 1024;
 
 export class Unreached implements CommitWatcher {
   readonly #node: AppCalls;
-  readonly #context: () => NodeContext;
+  readonly #context: () => CoreAccess;
   readonly #post: Post | undefined;
   /** By `receiptOf`, the oldest first. */
   readonly #awaited = new Map<string, AwaitedMessage>();
@@ -44,7 +44,7 @@ export class Unreached implements CommitWatcher {
   #isEnabled = false;
 
   /** `post` sends a message to `--events-url`. */
-  constructor(node: AppCalls, context: () => NodeContext, post?: Post) {
+  constructor(node: AppCalls, context: () => CoreAccess, post?: Post) {
     this.#node = node;
     this.#context = context;
     this.#post = post;

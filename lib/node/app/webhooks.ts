@@ -14,8 +14,9 @@ import type { Core } from '../../core/core.js';
 import type { EventQueue } from '../../core/features/presence/event-queue.js';
 import type { BatchOutcome, EventBatch } from '../../core/features/presence/types.js';
 import { FairShares } from '../../core/runtime/memory/fair-shares.js';
-import type { NodeEvents } from '../events.js';
-import type { NodeContext } from '../node-context.js';
+import type { CoreAccess } from '../process/core-queries.js';
+import type { NodeEvents } from '../process/events.js';
+import type { Stats } from '../process/stats.js';
 
 /** A request costs far more than an event in it, so after each one events collect for this long, unless a batch is ready. */
 const COLLECT_MS = 20;
@@ -32,6 +33,11 @@ const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
  */
 const UNREACHED_CHARS_MAX = { request: 30_000, waiting: 32 * 1024 * 1024 } as const;
 
+interface WebhookContext extends CoreAccess {
+  readonly options: NodeOptions;
+  readonly stats: Stats;
+}
+
 interface Request {
   readonly id: string;
   readonly body: string;
@@ -39,14 +45,13 @@ interface Request {
 
 export class Webhooks {
   readonly #node: EventEmitter<NodeEvents>;
-  readonly #context: () => NodeContext;
+  readonly #context: () => WebhookContext;
   readonly #url: string;
   /** One or two lists of signing keys (see `keyListsOf`). The second list is tried if the app refuses the first. */
   #keyLists: readonly (readonly Buffer[])[] = [];
   /** The secrets from which the keys were made. A reload replaces those in the options. */
   #secrets: readonly string[] = [];
-  #core: Core | null = null;
-  #eventQueue!: EventQueue;
+  #feed: { readonly core: Core; readonly queue: EventQueue } | null = null;
   /** For each kind of request, whether the last one failed. Only the first failure in a row causes a warning. */
   readonly #isFailing = { events: false, snapshots: false, unreached: false };
   /** The oldest first. */
@@ -56,7 +61,7 @@ export class Webhooks {
   #lastProgressAt = 0;
   #isClosed = false;
 
-  constructor(node: EventEmitter<NodeEvents>, { eventsUrl }: NodeOptions, context: () => NodeContext) {
+  constructor(node: EventEmitter<NodeEvents>, { eventsUrl }: NodeOptions, context: () => WebhookContext) {
     this.#node = node;
     this.#context = context;
     this.#url = eventsUrl;
@@ -82,11 +87,11 @@ export class Webhooks {
   #openEventFeed(): void {
     const { core, now } = this.#context();
     // a node that had to start again has a new core
-    if (core === this.#core) return;
-    this.#core = core;
-    this.#eventQueue = core.openEventFeed(() => {
+    if (core === this.#feed?.core) return;
+    const queue = core.openEventFeed(() => {
       if (!this.#isSendingEvents) void this.#sendAllEvents();
     }, now());
+    this.#feed = { core, queue };
   }
 
   async #sendAllEvents(): Promise<void> {
@@ -95,8 +100,7 @@ export class Webhooks {
     await nextTurn();
     let request: (Request & { readonly batch: EventBatch }) | undefined;
     for (let failures = 0; ; ) {
-      const core = this.#core!;
-      const queue = this.#eventQueue;
+      const { core, queue } = this.#feed!;
       const batch = queue.next();
       if (batch === null) break;
       // a retry of the same batch keeps the request's id

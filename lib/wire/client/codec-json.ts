@@ -8,7 +8,7 @@ import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { checkForTypos } from '../../base/nearest.js';
 import { decodeStrictBase64, encodeBase64 } from '../base64.js';
-import { isUint } from '../bytes.js';
+import { bufferOver, isUint } from '../bytes.js';
 import { ANONYMOUS, type Entry, positionAfter, shownFieldsOf } from '../entry/entry.js';
 import { type Fields, parseMessages, TOO_DEEP, tooDeep } from '../json.js';
 import { fieldsOfKind, isEnd, jsonOfKind, kindOf } from '../message-kind.js';
@@ -35,11 +35,15 @@ export interface PublishCall {
 }
 
 /** @throws HalodError if the frame as a whole cannot be read: the connection is then closed */
-export function readJsonFrame(frame: Buffer | string, handler: MessageHandler): void {
-  readFrame(parseMessages(frame), jsonDataOf, handler);
+export function readJsonFrame(
+  frame: Buffer | string,
+  handler: MessageHandler,
+  messageSize = LIMITS.dataBytesMax,
+): void {
+  readFrame(parseMessages(frame), (item) => jsonDataOf(item, messageSize), handler);
 }
 
-/** Extracts the data of a message to publish. JSON and MessagePack each have their own implementation. */
+/** Extracts the data of a message to publish, and checks its size. JSON and MessagePack each have their own implementation. */
 type DataOf = (item: Fields) => Data;
 
 /** Both look for misspelled names, and may throw a HalodError. `CheckFields` is `CheckNames` with `kind` and `known` filled in. */
@@ -54,12 +58,12 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
 }
 
 /** Checks a message with `channels` once, under an empty name, and copies it for each channel. @throws HalodError if the message itself is not valid */
-function toEachChannel({ channels, ...message }: Fields, checkFields: CheckFields): PublishCall {
+function toEachChannel({ channels, ...message }: Fields, dataOf: DataOf, checkFields: CheckFields): PublishCall {
   const conflictingField = message['channel'] ?? message['messages'] ?? message['seq'];
   if (!Array.isArray(channels) || conflictingField !== undefined)
     throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
   checkMessageCount(channels.length);
-  const item = readItemOrError({ ...message, channel: '' }, jsonDataOf, checkFields);
+  const item = readItemOrError({ ...message, channel: '' }, dataOf, checkFields);
   if (item.error !== undefined) throw item.error;
   // the core checks the names, and refuses any that is not a string
   const items = channels.map((channel) => ({ ...item, channel: channel as string }));
@@ -67,29 +71,37 @@ function toEachChannel({ channels, ...message }: Fields, checkFields: CheckField
 }
 
 /** @throws HalodError if the body as a whole cannot be read */
-export function readPublishBody(text: string, checkNames: CheckNames = checkForTypos): PublishCall {
+export function readPublishBody(
+  text: string,
+  checkNames: CheckNames = checkForTypos,
+  messageSize = LIMITS.dataBytesMax,
+): PublishCall {
+  const dataOf: DataOf = (item) => jsonDataOf(item, messageSize);
   const checkFields: CheckFields = (names) => checkNames('field', names, ITEM_FIELDS);
   const value = parseMessages(text);
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
-  if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value, checkFields);
+  if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value, dataOf, checkFields);
   if (value['messages'] === undefined) {
     // in a body without `channel`, an unknown field may be a misspelling of `messages`
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
-    return { single: true, items: [readItemOrError(value, jsonDataOf, (names) => checkNames('field', names, fields))] };
+    return { single: true, items: [readItemOrError(value, dataOf, (names) => checkNames('field', names, fields))] };
   }
   // refuse these at the top level, because ignoring them would store the messages differently than their sender intended
   const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
-  return { single: false, items: messages.map((item) => readItemOrError(item, jsonDataOf, checkFields)) };
+  return { single: false, items: messages.map((item) => readItemOrError(item, dataOf, checkFields)) };
 }
 
 /** `parseMessages` has left `data` as JSON text. */
-function jsonDataOf({ data, encoding }: Fields): Data {
+function jsonDataOf({ data, encoding }: Fields, messageSize: number): Data {
   if (encoding !== undefined && encoding !== 'base64')
     throw new HalodError('bad-request', 'encoding must be base64 or absent');
   if (data === TOO_DEEP) throw tooDeep();
-  return encoding === undefined ? (data as string) : decodeStrictBase64(JSON.parse(data as string));
+  const json = data as string;
+  if (encoding === undefined) return checkSize(json, 'data', messageSize);
+  // only a string is parsed, because a long list would block the event loop
+  return checkSize(decodeStrictBase64(json.startsWith('"') && JSON.parse(json)), 'data', messageSize);
 }
 
 function readMessage(value: unknown, dataOf: DataOf, handler: MessageHandler): void {
@@ -145,6 +157,7 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
         ...(match === undefined ? { channel: channelOf(value) } : { channel: '', match: match as string, wait }),
         ...optionalAfter(value),
         ...optionalBefore(value),
+        ...(value['writer'] === true && { writer: true }),
         ...(limit === undefined ? {} : { limit }),
       };
     }
@@ -222,7 +235,7 @@ function readItem(item: unknown, dataOf: DataOf): PublishItem {
   if (as !== undefined && publisher !== undefined) {
     throw new HalodError('bad-request', 'a numbered message must not have `as`: leave out `as`, or publisher and seq');
   }
-  const data = item['data'] === undefined ? 'null' : checkSize(dataOf(item));
+  const data = item['data'] === undefined ? 'null' : dataOf(item);
   // assigned one by one, because spreads would double the time to read a publish
   const read: { -readonly [Name in keyof PublishItem]: PublishItem[Name] } = { channel, data };
   if (id !== undefined) read.id = id;
@@ -243,7 +256,7 @@ export function entryJson(entry: Entry): string {
 /** Like `entryJson`, but without the opening brace, so that other fields can be put in front. */
 export function entryFields(entry: Entry, position = positionAfter(entry)): string {
   const { data } = entry;
-  const json = typeof data === 'string' ? data : `"${encodeBase64(data)}","encoding":"base64"`;
+  const json = typeof data === 'string' ? data : `"${bufferOver(data).toString('base64')}","encoding":"base64"`;
   // an id that halod has generated needs no escapes
   const isIdGenerated = entry.explicitId === '';
   const id = isIdGenerated ? entry.id : escaped(entry.id);

@@ -3,12 +3,14 @@
  * client are scanned (msgpack-scan.ts) before the decoder sees them.
  */
 
-import { Packr, Unpackr } from 'msgpackr';
+import { Packr } from 'msgpackr/pack';
+import { Unpackr } from 'msgpackr/unpack';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Entry } from '../entry/entry.js';
 import type { ServerMessage } from '../messages.js';
 import { scanMsgpack } from '../msgpack-scan.js';
+import { checkSize } from '../payload.js';
 import { HistoryMessage, type MessageHandler, readFrame, wireMessageOf } from './codec-json.js';
 import { dataOf, fromMsgpack, msgpackOfJson, toMsgpack } from './msgpack-values.js';
 
@@ -18,8 +20,8 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsTy
 const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
 
 /** @throws HalodError if the frame as a whole cannot be read: the connection is then closed */
-export function readMsgpackFrame(bytes: Uint8Array, handler: MessageHandler): void {
-  readFrame(decodeValue(bytes), (item) => dataOf(item['data']), handler);
+export function readMsgpackFrame(bytes: Uint8Array, handler: MessageHandler, messageSize = LIMITS.dataBytesMax): void {
+  readFrame(decodeValue(bytes), (item) => checkSize(dataOf(item['data']), 'data', messageSize), handler);
 }
 
 function decodeValue(bytes: Uint8Array): unknown {

@@ -3,6 +3,7 @@ import type { GapReason, WireMessage } from '../messages.js';
 
 /** The prefix of the internal channels whose keys store the settings and the progress of groups. Only nodes may use them. */
 export const GROUP_PREFIX = '#source:group:';
+export const DEAD_LETTER_PREFIX = '#failed:';
 
 /** What a group of workers reads: one pattern, or up to 100 channels. */
 export type GroupChannels = { readonly match: string } | { readonly channels: readonly string[] };
@@ -15,6 +16,10 @@ export type GroupDefinition = GroupChannels & {
   /** In seconds. */
   readonly lease: number;
   readonly whenFull: WhenFull;
+  /** Absent unless it was set, as is `backoff`. */
+  readonly attempts?: number;
+  /** In seconds. */
+  readonly backoff?: number;
 };
 
 export type GroupInfo = GroupDefinition & {
@@ -60,12 +65,24 @@ export interface WorkContext {
 }
 
 /**
- * Handles one message, which is acknowledged when the result resolves. If the handler throws, the message is retried
- * after 1, 2, 4 and 8 s. After five attempts, it goes to the dead letter channel `#failed:<group>`.
+ * Handles one message, which is acknowledged when the result resolves. If the handler throws, the message is retried,
+ * by default after 1, 2, 4 and 8 s. After its last attempt, it goes to the dead letter channel `#failed:<group>`.
  *
  * The handler receives `context` only if it declares a second parameter without a default value.
  */
 export type WorkHandler<D = unknown> = (message: WireMessage<D>, context: WorkContext) => unknown;
+
+/**
+ * A handler whose other parameters are its own and have default values, as in `(message, db: Pool = pool)`.
+ *
+ * The two signatures cannot be merged, so TypeScript infers the parameters of a callback from `WorkHandler` alone.
+ */
+export interface MessageOnlyHandler<D = unknown> {
+  /** Handles one message. */
+  <_>(message: WireMessage<D>): unknown;
+  /** Handles one message. */
+  (message: WireMessage<D>): unknown;
+}
 
 /** The options of `consume`. */
 export interface ConsumeOptions {
@@ -83,6 +100,16 @@ export interface ConsumeOptions {
    * a new group.
    */
   readonly whenFull?: WhenFull | undefined;
+  /**
+   * How often a message is tried before it becomes a dead letter, from 1 to 100. By default the group keeps its setting,
+   * which is 5 for a new group.
+   */
+  readonly attempts?: number | undefined;
+  /**
+   * The seconds before the first retry. The wait doubles with each attempt, up to a day. By default the group keeps its
+   * setting, which is 1 for a new group.
+   */
+  readonly backoff?: number | undefined;
   /**
    * The seconds after which the messages of a dead worker go to another. A running worker renews its leases. A value
    * that you set also becomes the group's lease. Default: 8, or the group's lease if that is shorter.

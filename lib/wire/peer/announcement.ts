@@ -9,6 +9,8 @@ import { fail, list, text, uint } from './fields.js';
 
 /** Nodes of this wire version or a later one send and read announcements. */
 export const WIRE_WITH_ANNOUNCEMENTS = 4;
+/** Nodes of this wire version or a later one carry messages above 64 KiB. */
+export const WIRE_WITH_LARGE_MESSAGES = 5;
 /** The first byte of such a frame. No other frame begins with it, because MessagePack never uses it. */
 export const ANNOUNCEMENT_MARK = 0xc1;
 
@@ -53,6 +55,8 @@ export interface MemberPolicies {
 export interface Announcement extends MemberPolicies {
   /** The other settings, by the name of their flag. Each has one digest of its value, or one for each of its secrets. */
   readonly settings: Readonly<Record<string, readonly string[]>>;
+  /** The cluster has accepted a message above 64 KiB (node/peers/settings/large-messages.ts). */
+  readonly hasLargeMessages?: boolean;
 }
 
 export function encodeAnnouncement(announcement: Announcement): Uint8Array {
@@ -66,7 +70,8 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
     name,
     list(digests).map((digest) => text(digest, DIGEST_BYTES_MAX)),
   ]);
-  return { ...readMemberPolicies(value), settings: Object.fromEntries(settings) };
+  const large = value['hasLargeMessages'] === true && { hasLargeMessages: true };
+  return { ...readMemberPolicies(value), settings: Object.fromEntries(settings), ...large };
 }
 
 /** @throws Error if the value is malformed */

@@ -52,6 +52,7 @@ export type RefusalCode =
   | 'differs' // the nodes have different settings
   | 'self' // both ends are the same node
   | 'superseded' // a later process of the same node is connected
+  | 'copy' // an earlier process of the same node still answers
   | 'duplicate' // the nodes have another link
   | 'busy'
   | 'quarantined' // the other node broke the protocol repeatedly
@@ -60,12 +61,21 @@ export type RefusalCode =
   | 'stranger' // the dialer found an unknown node at a member's address
   | 'stopping';
 
+/** Before this version, a node stops when it meets a later process with its identity, so that one must be let in. */
+export const WIRE_WITH_COPY_REFUSAL = 5;
+
 export interface Refusal {
   readonly code: RefusalCode;
   readonly text: string;
   /** `text` as the other node should read it, if that differs: "here" and "there" are swapped. */
   readonly textForPeer?: string;
 }
+
+export const LARGE_MESSAGES_REFUSAL: Refusal = {
+  code: 'differs',
+  text: `${OTHER_RELEASE}a release that cannot store this cluster's messages above 64 KiB; upgrade it`,
+  textForPeer: `${OTHER_RELEASE}a later release, and its cluster has messages above 64 KiB; upgrade this node`,
+};
 
 export class HandshakeError extends Error {
   override readonly name = 'HandshakeError';
@@ -88,7 +98,7 @@ export interface Hello {
  * previous release, so that a cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and
  * the new form is sent only to nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 4, oldestWire: 2 } as const;
+export const WIRE_VERSIONS = { wire: 5, oldestWire: 2 } as const;
 /** Nodes of this version or a later one read the parts `summary`, `survivors` and `ids` of a push. */
 export const WIRE_WITH_SUMMARY = 3;
 /** Nodes of this version or a later one read `slackMs` in a push. */

@@ -1,7 +1,7 @@
 /** The messages (numbers 200 to 209) with which nodes tell each other which entries the groups of workers still need. */
 
 import { LIMITS } from '../../base/limits.js';
-import { bool, uint } from './fields.js';
+import { bool, raisable, uint } from './fields.js';
 import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueOf } from './layouts.js';
 
 export const HOLDS_FROM = 200;
@@ -16,7 +16,7 @@ export type Hold = ValueOf<typeof HOLD>;
 export const HOLD = record({
   group,
   /** The hold with the higher version wins. The version is roughly the stamp of the group's last change. */
-  version: uint,
+  version: raisable,
   /** `drop` and `refuse` are the group's `whenFull`. An `abandoned` or `deleted` hold retains no messages. */
   mode: indexIn(['drop', 'refuse', 'abandoned', 'deleted'] as const),
   choice: record({ names: listOf(textUpTo(LIMITS.channelBytesMax), LIMITS.groupChannelsMax), isLiteral: bool }),

@@ -31,21 +31,27 @@ export const WIRE_WITH_RELAY = 4;
 export const WIRE_WITH_LATE_PLACES = 4;
 /** Earlier nodes ignore the optional fields of the messages about groups. */
 export const WIRE_WITH_RENEWALS = 4;
+/** Earlier nodes ignore `also` in a choice, and cannot read a message about a group that has `retries`. */
+export const WIRE_WITH_RETRIES = 5;
 
 /** The channels to read. `names` has one pattern or, with `isLiteral`, the names of the channels. */
 export interface ChannelChoice {
   readonly names: readonly string[];
   readonly isLiteral: boolean;
+  /** One more channel to read, by its name. */
+  readonly also?: string | undefined;
 }
 
 const channel = textUpTo(LIMITS.channelBytesMax);
 const shortText = textUpTo(64);
 const place = record({ stamp: uint, rank: uint });
-const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool });
+const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool, also: optional(channel) });
 const tableRequest = { req: uint, iteration: shortText };
 const groupRequest = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
 const indexes = listOf(uint, LIMITS.patternPageMax);
-const whenFull = optional(indexIn(['drop', 'refuse'] as const));
+const whenFull = indexIn(['drop', 'refuse'] as const);
+/** A setting that is not set is null. So is the field before this one if it is absent, which would otherwise be sent as 0. */
+const retries = optional(record({ attempts: nullable(uint), backoffMs: nullable(uint) }));
 /** The worker's options (`WorkerTerms`). An option that is not set is '' or 0. */
 const worker = optional(record({ id: textUpTo(36), leaseMs: uint, concurrency: uint }));
 
@@ -122,8 +128,19 @@ const MESSAGES = {
   /** Wraps another of these messages, so that a third node can forward it when the direct link is broken. */
   'pattern-relay': [179, { from: nodeId, to: nodeId, message: (value: unknown) => list(value) }],
 
-  /** Creates the group, which then reads what follows the place `after`. */
-  'group-put': [170, { ...groupRequest, choice, leaseMs: uint, after: place, whenFull }],
+  /** Creates the group, which then reads what follows the place `after`, or the earlier stamp `since`. */
+  'group-put': [
+    170,
+    {
+      ...groupRequest,
+      choice,
+      leaseMs: uint,
+      after: place,
+      whenFull: optional(nullable(whenFull)),
+      retries,
+      since: optional(uint),
+    },
+  ],
   'group-delete': [171, groupRequest],
   /** Leases a batch. The sender chooses the `receipt`, the batch's id, so that a repeated request gets the same messages. */
   'group-next': [172, { ...groupRequest, receipt: shortText, limit: uint, waitMs: uint, worker }],
@@ -155,9 +172,10 @@ const MESSAGES = {
       leased: uint,
       setAside: uint,
       items,
-      whenFull,
+      whenFull: optional(whenFull),
       /** The lease that the request is about, if it exists. `leaseMs` is then its length. */
-      batch: optional(record({ receipt: shortText, attempts: indexes })),
+      batch: optional(nullable(record({ receipt: shortText, attempts: indexes }))),
+      retries,
     },
   ],
 } as const;

@@ -2,7 +2,8 @@
  * A frame between nodes, in MessagePack: [viewDigest, iteration, …messages]. `viewDigest` is a digest of the members
  * that the sender knows. Every message is an array that begins with the number of its type.
  */
-import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
+import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
+import { Unpackr } from 'msgpackr/unpack';
 import { MalformedFrame } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { scanMsgpack } from '../msgpack-scan.js';

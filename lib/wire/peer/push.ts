@@ -12,7 +12,8 @@
  *             Facts about entries that retention has removed: the channel's last such entry in each log, and for each producer
  *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
  *             and disk format 4, nodes neither write nor read the last two numbers. A channel with many producers has
- *             several such parts, which differ only in their producers.
+ *             several such parts, which differ only in their producers. Since wire version 5, `(log 8  s)*` may follow for
+ *             the channel's past logs. Earlier releases ignore these bytes.
  *
  * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
@@ -29,6 +30,12 @@
  *   hold      head  text
  *             What a group has not acknowledged: the JSON of the array that nodes send each other (holds.ts).
  *
+ * Since wire version 5, and optional in disk format 5:
+ *
+ *   shortfall head  slot  0  forgottenStamp  log 8  s  0  stamp
+ *             The sender's copy of the slot is incomplete. Earlier releases read this part as a summary, which the two
+ *             zeros leave without effect.
+ *
  * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */
 
@@ -39,9 +46,11 @@ import { HEAD_BYTES, lengthAt, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
 import { HOLD, type Hold } from './holds.js';
 
+export const WIRE_WITH_PAST_LOGS = 5;
+
 const HAS_WRITER = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
-const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16, hold: 20 } as const;
+const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16, hold: 20, shortfall: 24 } as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
 /** These keep a part below its maximum size of 1 MiB. */
@@ -85,6 +94,8 @@ export interface Removed {
   readonly removedStamp: number;
   /** The stamp of the newest removed entry that deleted the whole history; 0 if there is none. */
   readonly clearedStamp: number;
+  /** See core/log/storage/past-logs.ts. */
+  readonly pastLogs?: readonly (readonly [LogId, number])[];
 }
 
 /** The hash of a channel's name and the stamp of its oldest entry; or the hash of a key that has a kept entry, and 0. */
@@ -111,6 +122,16 @@ export interface SummaryPart {
   readonly logs: readonly SeenLog[];
 }
 
+/** A copy of the slot lacks entries that a full node has evicted. `log`, `s` and `stamp` are those of the newest. */
+export interface Shortfall {
+  readonly slot: Slot;
+  readonly log: LogId;
+  readonly s: number;
+  readonly stamp: number;
+  /** The stamp of the newest such entry that was the last of its channel, which was then forgotten; 0 if none was. */
+  readonly forgottenStamp: number;
+}
+
 /** A part that describes what was removed. */
 export type Facts =
   | ({ readonly type: 'removed' } & Removed)
@@ -118,6 +139,7 @@ export type Facts =
   | ({ readonly type: 'summary' } & SummaryPart)
   | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] }
   | { readonly type: 'notes'; readonly notes: readonly Note[] }
+  | { readonly type: 'shortfall'; readonly shortfall: Shortfall }
   | { readonly type: 'hold'; readonly hold: Hold };
 
 /** Writes the parts that are not entries; each call returns where its part starts, and `length` is where it ends. */
@@ -147,7 +169,7 @@ export class PartWriter extends ByteWriter {
     return this.#close(start, PART.run | (writer === null ? 0 : HAS_WRITER));
   }
 
-  removed({ slot, channel, logs, producers, removedStamp, clearedStamp }: Removed): number {
+  removed({ slot, channel, logs, producers, removedStamp, clearedStamp, pastLogs = [] }: Removed): number {
     const start = this.#open(NAMES_BYTES_MAX + logs.length * LOG_BYTES_MAX);
     this.uint(slot);
     this.text(channel);
@@ -165,6 +187,11 @@ export class PartWriter extends ByteWriter {
       this.uint(stamp);
     }
     this.#numbers([removedStamp, clearedStamp]);
+    this.reserve(pastLogs.length * LOG_BYTES_MAX);
+    for (const [log, s] of pastLogs) {
+      this.logId(log);
+      this.uint(s);
+    }
     return this.#close(start, PART.removed);
   }
 
@@ -206,6 +233,15 @@ export class PartWriter extends ByteWriter {
     const start = this.#open(UINT_BYTES_MAX + Buffer.byteLength(json));
     this.text(json);
     return this.#close(start, PART.removed | FACTS.hold);
+  }
+
+  shortfall({ slot, log, s, stamp, forgottenStamp }: Shortfall): number {
+    const start = this.#open(0);
+    this.#numbers([slot, 0, forgottenStamp]);
+    this.reserve(LOG_BYTES_MAX);
+    this.logId(log);
+    this.#numbers([s, 0, stamp]);
+    return this.#close(start, PART.removed | FACTS.shortfall);
   }
 
   #numbers(numbers: readonly number[]): void {
@@ -254,7 +290,8 @@ class PartReader extends ByteReader {
     const hasStamps = !this.atEnd;
     const removedStamp = hasStamps ? this.uint() : 0;
     const clearedStamp = hasStamps ? this.uint() : 0;
-    return { type: 'removed', slot, channel, logs, producers, removedStamp, clearedStamp };
+    const facts = { type: 'removed', slot, channel, logs, producers, removedStamp, clearedStamp } as const;
+    return this.atEnd ? facts : { ...facts, pastLogs: this.#rest(() => [this.logId(), this.uint()] as const) };
   }
 
   facts(flags: number): Facts {
@@ -275,7 +312,9 @@ class PartReader extends ByteReader {
       purgedUpTo: this.uint(),
       forgottenStamp: this.uint(),
     }));
-    return { type: 'summary', slot, followsAllValues, unlistedUpTo, logs };
+    if (flags !== FACTS.shortfall) return { type: 'summary', slot, followsAllValues, unlistedUpTo, logs };
+    const { id: log, end: s, forgottenStamp: stamp } = logs[0] ?? malformed('shortfall');
+    return { type: 'shortfall', shortfall: { slot, log, s, stamp, forgottenStamp: unlistedUpTo } };
   }
 
   #hold(): Hold {

@@ -7,10 +7,12 @@ import { LIMITS } from '../../base/limits.js';
 import { isLogId } from '../bytes.js';
 import type { LogId, Slot } from '../ids.js';
 import { bytes, fail, uint } from './fields.js';
-import { codecOf, listOf, type MessageOf, optional } from './layouts.js';
+import { codecOf, indexIn, listOf, type MessageOf, optional } from './layouts.js';
 
 /** Lower numbers belong to membership. */
 export const REPLICATION_FROM = 20;
+/** From this version on, nodes announce and refill the slots of which they have evicted entries. */
+export const WIRE_WITH_REFILL = 5;
 
 /** A node holds all entries of a log up to `heldUpTo`, except those that retention has removed. −1: it does not know the log. */
 export interface HeldLog {
@@ -47,6 +49,24 @@ const MESSAGES = {
    */
   'cover-ask': [25, { withdrawnIn: optional(uint) }],
   'cover-grant': [26, {}],
+  /** Changes to the set of slots of which the sender lacks evicted entries. On a new link, the set is empty. */
+  incomplete: [30, { added: slots, removed: slots }],
+  /**
+   * The sender wants a complete copy of the slot, if that takes at most `bytesMax`. `evicted` names the newest entry that it
+   * lacks, and `stamp` is that entry's. It still holds `count` entries up to that stamp.
+   */
+  'refill-ask': [31, { request: uint, slot, evicted: heldLogs, stamp: uint, count: uint, bytesMax: uint }],
+  'refill-next': [32, { request: uint }],
+  /** The next bytes of the slot, like a push to a node that had none of it. */
+  'refill-part': [33, { request: uint, bytes }],
+  /**
+   * Ends the answer to `refill-ask` or `refill-next`. `same`: the sender has no more old entries than the receiver.
+   * `done`: the parts are complete, and cover the logs as far as `sent` says.
+   */
+  'refill-step': [
+    34,
+    { request: uint, outcome: indexIn(['refused', 'same', 'more', 'done'] as const), sent: heldLogs },
+  ],
 } as const;
 
 export type ReplicationMessage = MessageOf<typeof MESSAGES>;

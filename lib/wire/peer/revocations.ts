@@ -1,7 +1,7 @@
 /** Messages between nodes about disconnected users and revoked tokens, with the numbers 80 to 99. */
 
 import { LIMITS } from '../../base/limits.js';
-import { bool, uint } from './fields.js';
+import { bool, raisable, uint } from './fields.js';
 import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueOf } from './layouts.js';
 
 export const REVOCATIONS_FROM = 80;
@@ -24,7 +24,7 @@ const revocation = record(
     /** The channel of a kick; otherwise ''. */
     channel: textUpTo(LIMITS.channelBytesMax),
     /** Of two revocations of the same thing, the one with the higher version applies. */
-    version: uint,
+    version: raisable,
     /** The revocation applies to tokens issued, and connections opened, up to this time. */
     before: uint,
     /** A kick applies to all tokens and connections until this time. */

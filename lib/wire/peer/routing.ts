@@ -24,14 +24,18 @@ import {
   textUpTo,
 } from './layouts.js';
 import { type LoadReport, packReport, unpackReport } from './load-report.js';
+import { nodeId } from './membership.js';
 
 export type { EncodedMessage };
 
 export const ROUTING_FROM = 40;
+/** Nodes of this version or a later one read `copies-ask`, `copies-done` and `gone`. */
+export const WIRE_WITH_DEPLOYS = 5;
 
 export const GAP_REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
 
 const channel = textUpTo(LIMITS.channelBytesMax);
+const iteration = textUpTo(16);
 /** The node that asks for a stream chooses a new `streamId` each time. */
 const stream = { channel, streamId: uint };
 
@@ -119,6 +123,11 @@ const MESSAGES = {
   time: [63, { sentAt: uint, time: uint, echo }],
   /** The sender may be losing clients that have not left, for example because it cannot reach a live member. */
   fault: [64, {}],
+  /** Asks whether the receiver's slots have all the copies that this table requires. There is no answer until they do. */
+  'copies-ask': [70, { iteration, isJoining: bool }],
+  'copies-done': [71, { iteration }],
+  /** This version of a failed member will not return. */
+  gone: [72, { id: nodeId, generation: uint, incarnation: uint }],
 } as const;
 
 export type RoutingMessage = MessageOf<typeof MESSAGES>;

@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createNode } from '../../../lib/index.js';
 import { type Running, run, start } from '../../cli/running.js';
 import { within } from '../../node/running.js';
 import { bound, valueLines } from './list.js';
@@ -20,6 +21,7 @@ const COMMANDS = [
   ['channels'],
   ['channels', 'room'],
   ['groups'],
+  ['groups', 'retry', 'jobs'],
   ['users'],
   ['users', 'bob'],
   ['why', 'bob', 'room'],
@@ -74,6 +76,11 @@ async function jsonLines(url: string, folder: string): Promise<string[]> {
     ['key', '--api-key', SECRET, '--allow', 'metrics'],
     ['token', '--user', 'bob', '--token-secret', SECRET, '--sub', 'room', '--pub', 'room'],
   ];
+  await fetch(`${url}/v1/groups/jobs`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: '{"match":"job:*"}',
+  });
   const lines = printed('error', (await run(['locate', '--json'])).stdout);
   for (const args of ending) lines.push(...printed(args[0]!, (await run([...args, '--json'])).stdout));
   for (const args of [
@@ -81,6 +88,10 @@ async function jsonLines(url: string, folder: string): Promise<string[]> {
     ['cluster', '1', '--port', '0'],
   ])
     lines.push(...printed(args[0]!, await firstLine(start([...args, '--json']))));
+  // a node that has left can be forgotten like one that has failed
+  const former = await createNode({ port: 0, seeds: [url] });
+  await former.close();
+  lines.push(...printed('forget', (await run(['forget', former.id, '--json', ...node])).stdout));
   return [...lines, ...printed('drain', (await run(['drain', '--no-wait', '--json', ...node])).stdout)];
 }
 

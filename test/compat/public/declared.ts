@@ -24,7 +24,9 @@ function typeLines(): Iterable<string> {
   for (const [path, { types }] of Object.entries<{ types?: string }>(exports))
     if (types !== undefined) entries[join('halod', path)] = join(ROOT, types.replace(/^\.\/dist|\.d(?=\.ts$)/g, ''));
   const [frames, cli] = [join(ROOT, 'lib/wire/messages.ts'), join(ROOT, 'lib/cli')];
-  const program = programOf([...Object.values(entries), frames, join(cli, 'main.ts')]);
+  // the bindings import the client by its public name
+  const paths = { 'halod/client': [join(ROOT, 'lib/client/index.ts')] };
+  const program = programOf([...Object.values(entries), frames, join(cli, 'main.ts')], { paths });
   const types = new TypeLines(program);
   types.addExports(entries);
   types.addNamed('frame from client', frames, 'ClientMessage', 'in');

@@ -4,7 +4,7 @@ import test from 'ava';
 import { REPORT_INTERVAL_MS } from '../../../lib/core/cluster/peer-network.js';
 import { neededNodes } from '../../../lib/core/cluster/scaling/needed-nodes.js';
 import { SCALING_TIMES } from '../../../lib/core/cluster/scaling/options.js';
-import { availableCpu } from '../../../lib/node/usage.js';
+import { availableCpu } from '../../../lib/node/process/usage.js';
 import type { NodeUse } from '../../../lib/wire/peer/load-report.js';
 import { SCALING_DEFAULTS } from '../../sim/scaling-defaults.js';
 import { TestCluster, type TestNode } from '../cluster.js';

@@ -9,7 +9,6 @@ export const HEALTHY_PEERS: PeerFacts = {
     wasRepairedWith: () => false,
     isRetired: () => false,
     isOutlived: () => false,
-    tryToExcuseDamage: () => false,
   }),
   unreachableMembers: () => new Set(),
   mayHaveOldFrames: () => false,

@@ -336,6 +336,11 @@ export class ScriptedCluster {
         return `asks what it holds; has ${this.#describeHeld(message.held)}`;
       case 'cover-ask':
       case 'cover-grant':
+      case 'incomplete':
+      case 'refill-ask':
+      case 'refill-next':
+      case 'refill-part':
+      case 'refill-step':
         return message.type;
       case 'inventory':
         return `has ${this.#describeHeld(message.held)}`;

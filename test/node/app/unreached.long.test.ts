@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import test from 'ava';
-import type { NodeEvents } from '../../../lib/node/events.js';
+import type { NodeEvents } from '../../../lib/node/process/events.js';
 import { call, startCluster, startNode, TestSocket, TestStream, until } from '../running.js';
 
 type Report = NodeEvents['unreached'][0];

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { HalodError } from '../../../lib/base/errors.js';
 import { publisher } from '../../../lib/client/index.js';
 import { createNode } from '../../../lib/index.js';
-import { WRITER_DIED } from '../../../lib/node/streams/writers.js';
+import { WRITER_DIED } from '../../../lib/node/services/streams/writers.js';
 import { ChannelWriter } from '../../../lib/writer/channel-writer.js';
 
 async function setUp(t: ExecutionContext, kind: 'node' | 'publisher') {
@@ -47,6 +47,14 @@ for (const kind of ['node', 'publisher'] as const) {
       await t.throwsAsync(open(channel).close(), { code: 'ended' });
       t.regex(warnings.splice(0).join('\n'), new RegExp(`^nothing was written to "${channel}".*new channel.*$`));
     }
+  });
+
+  test(`${kind}: an undefined chunk is skipped`, async (t) => {
+    const { open, stored } = await setUp(t, kind);
+    const writer = open('answer');
+    for (const chunk of [undefined, 'a', undefined, 'b']) await writer.write(chunk);
+    await writer.close();
+    t.deepEqual(await stored('answer'), ['a', 'b', null]);
   });
 
   test(`${kind}: large text and bytes are split, but characters and objects are not`, async (t) => {

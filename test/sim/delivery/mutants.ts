@@ -150,8 +150,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: "a node in the owner's zone answers the publishes that it has forwarded",
     edit: {
       file: 'core/log/replication/copies',
-      find: 'otherZones.areRequired ? otherZones.reaches(peer.id) : peer.id === forwarder',
-      replace: 'otherZones.reaches(peer.id) || peer.id === forwarder',
+      find: 'otherZones.areRequired ? otherZones.suffices(peer.id) : peer.id === forwarder',
+      replace: 'otherZones.suffices(peer.id) || peer.id === forwarder',
     },
     scenarios: ['other-zone-slow'],
     profiles: [],
@@ -169,7 +169,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'a new copy does not learn which messages retention has removed',
     edit: {
       file: 'core/log/replication/gone',
-      find: 'if (logs.length === 0 && removed.length === 0)',
+      find: 'if (logs.length + removed.length + pastLogs.length === 0)',
       replace: 'if (true)',
     },
     scenarios: ['trimmed-logs'],

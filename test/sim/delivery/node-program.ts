@@ -7,6 +7,7 @@ import { withAddedAge } from '../../../lib/core/clients/session/publish-batch.js
 import type { Session } from '../../../lib/core/clients/session/session.js';
 import type { SessionSink } from '../../../lib/core/clients/session/types.js';
 import { describeEvent } from '../../../lib/core/cluster/events.js';
+import { labelledVersion } from '../../../lib/core/cluster/membership/deployment-label.js';
 import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
 import type { Member } from '../../../lib/core/cluster/membership/types.js';
 import { Core } from '../../../lib/core/core.js';
@@ -40,6 +41,7 @@ export interface DeliveryNodeOptions {
   readonly timing: MembershipTiming;
   readonly seeds: readonly string[];
   readonly zone?: string;
+  readonly deployment?: string | undefined;
   readonly sessionsPerSecond: number;
   /** Whether the node keeps a journal on the disk of its host. */
   readonly journal?: boolean;
@@ -113,7 +115,7 @@ export class DeliveryNodeProgram implements Program {
           url: ports.url,
           weight: 1,
           zone: options.zone ?? '',
-          version: '1.0.0',
+          version: labelledVersion('1.0.0', options.deployment ?? ''),
           seeds: options.seeds.filter((url) => url !== ports.url),
           timing: options.timing,
         },

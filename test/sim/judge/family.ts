@@ -1,6 +1,7 @@
 /** `npm run sim -- judge`: every operation meets every fault, and the model (../model) judges what users see. */
 import type { Family } from '../family.js';
 import { JUDGE_MUTANTS, type JudgeMutant } from './mutants.js';
+import { PrecisionReport } from './precision-report.js';
 import { type JudgeOutcome, runJudge } from './run.js';
 import { makeJudgeScenario, profileOf } from './scenario.js';
 import type { JudgeScenario } from './steps.js';
@@ -9,7 +10,7 @@ const SEARCHED_SEEDS = 1_000;
 
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
-  profiles: ['swarm', 'chain', 'progress'],
+  profiles: ['swarm', 'chain', 'progress', 'deploy'],
   profileOf,
   scenarioOf: makeJudgeScenario,
   run: runJudge,
@@ -35,6 +36,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
     runsMin: 200,
     names: ['publish', 'set', 'remove', 'edit', 'end', 'delete', 'clear', 'history', 'state', 'exists', 'unknown'],
   },
+  newReport: () => new PrecisionReport(),
   mutants: JUDGE_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant) })),
 };
 

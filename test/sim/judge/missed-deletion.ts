@@ -10,8 +10,8 @@ import type { JudgeScenario, Step } from './steps.js';
 const CHANNELS = ['room:0', 'room:1', 'room:2'];
 const ABSENT = 1;
 const HISTORY = { ...CHANNELS_DEFAULTS.history, ageMs: 5_000 };
-/** The other nodes delay trimming for a minute, and then forget the channels. */
-const AWAY_MS = 90_000;
+/** The other nodes delay trimming for a minute, and forget the channels within eight times `emptyChannelTtlMs`. */
+const AWAY_MS = 190_000;
 
 const call = (number: number, channel: string) => ({ number, id: `${number}`, channel, user: '', bytes: 12 });
 

@@ -25,6 +25,13 @@ const inLog = (file: string, find: string, replace: string): Edit => ({
 
 export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
+    name: 'a new deployment gets no copies of its own',
+    edit: { file: 'core/cluster/table/table', find: 'size < live.length', replace: 'false' },
+    profile: 'deploy',
+    seeds: [3],
+    rule: 'nothing-lost',
+  },
+  {
     name: 'a lease never lapses',
     edit: inLog('replication/lease', 'return now - this.#confirmedAt >= ms &&', 'return false &&'),
     seeds: [4, 41],
@@ -171,7 +178,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'each node that returns causes a gap',
-    edit: { file: 'core/features/patterns/absences', find: '!remember || !areHolders', replace: 'true' },
+    edit: { file: 'core/log/faults/pattern-gaps', find: 'evidence.hasWitnesses && areHolders', replace: 'false' },
     profile: 'progress',
     rule: 'gap-has-cause',
     seeds: [2],

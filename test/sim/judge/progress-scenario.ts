@@ -96,7 +96,7 @@ function faultsOf(
   at: number,
   count: number,
   random: SeededRandom,
-): (JudgeFault & { readonly at: number })[] {
+): (JudgeFault & Step)[] {
   const all = random.shuffled(Array.from({ length: count }, (_, i) => i));
   const one = all.slice(0, 1);
   const forMs = random.pick([13_000, 13_000, 22_000]);
@@ -114,7 +114,13 @@ function faultsOf(
     case 'kill-many':
       return [{ at, kind: 'kill', nodes: all.slice(0, 2), forMs }];
     case 'restart-all':
-      return all.map((node, i) => ({ at: at + i * 1_000, kind: 'kill', nodes: [node], forMs: (count - i) * 1_000 }));
+      return all.map((node, i) => ({
+        at: at + i * 1_000,
+        kind: 'kill',
+        nodes: [node],
+        forMs: (count - i) * 1_000,
+        partOf: kind,
+      }));
     case 'drain':
       return [{ at, kind, nodes: one, forMs: 1_200 }];
     case 'grow':

@@ -21,8 +21,10 @@ import { SeededRandom } from '../world-random.js';
 import { NodeApi } from './node-api.js';
 import { PageProgram } from './page-program.js';
 import { SimulatedPatternApi } from './pattern-api.js';
+import { HostingPlatform, SERVICE_URLS } from './platform.js';
 import {
   type CutKind,
+  type Deploy,
   type JudgeFault,
   type JudgeScenario,
   NODES_MAX,
@@ -43,9 +45,11 @@ export interface JudgeOutcome {
 const SETTLE_MS = 11_000;
 const AWAY_MS = 8_100;
 const RETURN_MS = 2_500;
-const MEET_MS = 2_000;
+export const MEET_MS = 2_000;
 const TABS_FROM = NODES_MAX + USERS.length;
 const ALL_HOSTS = Array.from({ length: NODES_MAX }, (_, i) => i);
+/** A node that is killed sooner has not finished its drain. */
+const DRAIN_MS = 1_000;
 const POLL_MS = 100;
 const REST_MS = 16.5 * 60_000;
 /** A client gives up after 30 s. */
@@ -61,10 +65,11 @@ class JudgeRun {
   readonly #world: World;
   readonly #callers: Callers;
   readonly #violations: SimViolation[] = [];
-  /** The hosts of all nodes that were ever started. */
+  /** The hosts of all nodes that were ever started, and that no deploy has replaced. */
   readonly #members: number[];
   /** The hosts whose nodes are down or leave. */
   readonly #stopped = new Set<number>();
+  readonly #platform: HostingPlatform;
   #newPage!: (ports: ProcessPorts) => PageProgram;
   #hook = { ms: 0, until: 0 };
 
@@ -72,13 +77,15 @@ class JudgeRun {
     this.#scenario = scenario;
     this.#print = print;
     this.#members = Array.from({ length: scenario.nodes }, (_, i) => i);
+    const firstSpareHost = TABS_FROM + (scenario.hasOutbox ? TABS : 0);
     const world = new World({
       seed: scenario.seed,
-      hosts: TABS_FROM + (scenario.hasOutbox ? TABS : 0),
+      hosts: firstSpareHost + scenario.nodes * scenario.faults.filter(({ kind }) => kind === 'deploy').length,
       network: { ...LAN, lossMode: 'break', killLosesSuffix: true },
       program: (ports) => this.#newProgram(ports),
     });
     this.#world = world;
+    this.#platform = new HostingPlatform(world, this.#members, firstSpareHost);
     this.#callers = new Callers({
       now: () => this.#time,
       after: (ms, run) => world.at(world.now + ms, run),
@@ -106,6 +113,7 @@ class JudgeRun {
       // it begins when the nodes have met, so no split excuses what it gets
       world.at(world.now + MEET_MS + POLL_MS, () => many?.addReader('start'));
       this.#lookAfter(SETTLE_MS);
+      if (scenario.profile === 'deploy') this.#checkReplaced();
       many?.end();
       browser?.end();
       this.#bringUsersBack();
@@ -169,12 +177,14 @@ class JudgeRun {
   }
 
   #newProgram(ports: ProcessPorts): Program {
-    const { nodes, options, timing, relay } = this.#scenario;
+    const { nodes, options, timing, relay, profile, seed } = this.#scenario;
     const urls = this.#world.hosts.slice(0, nodes).map(({ url }) => url);
-    if (ports.host >= TABS_FROM) return this.#newPage(ports);
-    if (ports.host >= NODES_MAX)
+    const deployment = this.#platform.deploymentOf(ports.host);
+    const isNode = ports.host < NODES_MAX || deployment !== undefined;
+    if (!isNode && ports.host >= TABS_FROM) return this.#newPage(ports);
+    if (!isNode)
       return new UserProgram(
-        { urls, user: USERS[ports.host - NODES_MAX]!, relay },
+        { urls: profile === 'deploy' ? [SERVICE_URLS.balancer] : urls, user: USERS[ports.host - NODES_MAX]!, relay },
         this.#callers.history.errors,
         this.#world,
         ports,
@@ -184,18 +194,20 @@ class JudgeRun {
       if (topic === 'misbehaved') this.#violations.push({ rule: topic, what: `node ${host}: ${text}` });
     };
     const hookMs = () => (this.#world.now < this.#hook.until ? this.#hook.ms : 0);
-    const settings = { slots: options.slots, channels: options, timing: TIMINGS[timing], seeds: urls };
-    return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal: true, log, hookMs }, ports);
+    const seeds = deployment === undefined ? urls : [SERVICE_URLS.name];
+    const journal = profile !== 'deploy' || seed % 3 === 0;
+    const settings = { slots: options.slots, channels: options, timing: TIMINGS[timing], seeds, deployment };
+    return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal, log, hookMs }, ports);
   }
 
   #take(step: Step): void {
     if (step.kind === 'backup') return this.#inspectNodes();
-    if (!('channel' in step)) return this.#inject(step);
+    if (!('channel' in step)) return this.#inject(step, step.partOf ?? `step ${this.#scenario.faults.indexOf(step)}`);
     const { at: _, ...operation } = step;
     this.#callers.perform(operation);
   }
 
-  #inject(fault: JudgeFault): void {
+  #inject(fault: JudgeFault, partOf: string): void {
     const world = this.#world;
     if (fault.kind === 'jump') {
       // nodes cannot meet while they are suspended
@@ -206,8 +218,9 @@ class JudgeRun {
       const outage = this.#begin('unsettled', []);
       this.#hook = { ms: fault.ms, until: world.now + fault.forMs };
       world.at(world.now + fault.forMs + fault.ms, () => this.#end(outage));
-    } else if (fault.kind === 'restore') this.#rollBack('backup', 0);
-    else if (fault.kind === 'rollback') this.#rollBack(fault.to, fault.forMs);
+    } else if (fault.kind === 'restore') this.#rollBack('backup', 0, partOf);
+    else if (fault.kind === 'deploy') this.#deploy(fault);
+    else if (fault.kind === 'rollback') this.#rollBack(fault.to, fault.forMs, partOf);
     else if (fault.kind === 'clock') for (const host of fault.nodes) world.hosts[host]!.skewMs += fault.ms;
     else if (fault.kind === 'link') {
       const outage = this.#begin('unsettled', []);
@@ -224,7 +237,29 @@ class JudgeRun {
       world.at(world.now + fault.forMs, () => this.#end(outage));
       if (fault.kind === 'cut') this.#cut(fault.nodes, fault.forMs, fault.how);
       else for (const host of fault.nodes) world.stall(host, fault.forMs);
-    } else for (const host of fault.nodes) this.#stop(host, fault.kind, fault.forMs);
+    } else for (const host of fault.nodes) this.#stop(host, fault.kind, fault.forMs, partOf);
+  }
+
+  /** No node counts as away, so the model excuses no loss, duplicate or outdated read. */
+  #deploy(deploy: Deploy): void {
+    const whole = this.#begin('unsettled', [], 'deploy');
+    const onStop = (count: number) => {
+      const stop = this.#begin('unsettled', [], 'deploy');
+      stop.killed = deploy.noticeMs < DRAIN_MS ? count : 0;
+      return () => this.#end(stop);
+    };
+    this.#platform.deploy(deploy, onStop, () => this.#end(whole));
+  }
+
+  /** Replaced nodes must not stay members, or count as lost. */
+  #checkReplaced(): void {
+    for (const { id, membership } of this.#cores) {
+      const known = [...membership.members(), ...membership.forgotten()].filter(
+        ({ record }) => record.state !== 'left',
+      );
+      if (known.length > this.#members.length)
+        this.#violations.push({ rule: 'replaced-is-gone', what: `node ${id} still counts ${known.length} nodes` });
+    }
   }
 
   #cut(nodes: readonly number[], forMs: number, how: CutKind, from = ALL_HOSTS): void {
@@ -236,11 +271,11 @@ class JudgeRun {
   }
 
   /** The node starts again after `forMs`, but not before it has left. */
-  #stop(host: number, how: 'kill' | 'wipe' | 'drain', forMs: number): void {
+  #stop(host: number, how: 'kill' | 'wipe' | 'drain', forMs: number, partOf: string): void {
     const world = this.#world;
     if (!this.#members.includes(host) || this.#stopped.has(host)) return;
     this.#stopped.add(host);
-    const outage = this.#begin(how === 'drain' ? 'unreachable' : 'down', [host]);
+    const outage = this.#begin(how === 'drain' ? 'unreachable' : 'down', [host], partOf);
     if (how === 'drain') this.#watchOwners(outage);
     // a node that still reads its journal has nothing to hand over, and ends at once
     const program = world.hosts[host]!.process?.program as DeliveryNodeProgram | undefined;
@@ -256,7 +291,7 @@ class JudgeRun {
     world.at(world.now + forMs, restart);
   }
 
-  #rollBack(to: 'backup' | 'journals', afterMs: number): void {
+  #rollBack(to: 'backup' | 'journals', afterMs: number, partOf: string): void {
     const world = this.#world;
     const lostFrom = this.#time;
     const backup = importOf(this.#cores.flatMap((core) => [...core.channels.backup()]));
@@ -264,11 +299,11 @@ class JudgeRun {
       to === 'journals' ? structuredClone(journalFilesOn(host)) : i === 0 ? backup : [],
     );
     // what the nodes do from now on will not have happened
-    const outage = this.#begin('down', this.#members);
+    const outage = this.#begin('down', this.#members, partOf);
     const goBack = (): void => {
       // as docs/backups.md says to do: without the restored node, the empty ones cannot know that their clocks are behind
       const headStartMs = to === 'backup' && world.hosts.some(({ skewMs }) => skewMs < 0) ? JOURNAL_READ_MS : 0;
-      for (const host of this.#members) this.#stop(host, 'kill', host === 0 ? 200 : 200 + headStartMs);
+      for (const host of this.#members) this.#stop(host, 'kill', host === 0 ? 200 : 200 + headStartMs, partOf);
       for (const host of this.#members) world.hosts[host]!.disk.set('journal', journals[host]);
       outage.to = this.#time;
       // answers may still be on their way
@@ -301,7 +336,6 @@ class JudgeRun {
   /** The outage ends as soon as all running nodes have one table, in which exactly they are alive. */
   #end(outage: Outage): void {
     outage.to = NEVER;
-    outage.healedAt ??= this.#time;
     this.#world.at(this.#world.now + POLL_MS, () => {
       const cores = this.#cores;
       const ids = cores
@@ -337,9 +371,9 @@ class JudgeRun {
     world.at(world.now + 2 * MEET_MS + POLL_MS, () => this.#inspectNodes());
   }
 
-  #begin(kind: Outage['kind'], hosts: readonly number[]): Outage {
+  #begin(kind: Outage['kind'], hosts: readonly number[], partOf?: string): Outage {
     const members = new Set([...this.#members, ...hosts]).size;
-    const outage = { kind, nodes: hosts.map(String), members, from: this.#time, to: NEVER };
+    const outage = { kind, nodes: hosts.map(String), members, partOf, from: this.#time, to: NEVER };
     this.#callers.history.outages.push(outage);
     return outage;
   }

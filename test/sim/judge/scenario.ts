@@ -6,6 +6,7 @@
 import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/log/options.js';
 import { OperationMix, USERS } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
+import { makeDeployScenario } from './deploy-scenario.js';
 import { makeProgressScenario } from './progress-scenario.js';
 import { type JudgeFault, type JudgeScenario, NODES_MAX, NOTICE_MS, type Step, USERS_START_MS } from './steps.js';
 
@@ -24,10 +25,12 @@ const HISTORIES: readonly HistoryLimits[] = [
   ...[2, 3].map((times) => ({ ...USUAL, bytes: times * LARGE_BYTES })),
 ];
 
-export const profileOf = (seed: number): string => ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
+export const profileOf = (seed: number): string =>
+  seed % 8 === 7 ? 'deploy' : ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
 
 export function makeJudgeScenario(seed: number, profile = profileOf(seed)): JudgeScenario {
   if (profile === 'progress') return makeProgressScenario(seed);
+  if (profile === 'deploy') return makeDeployScenario(seed);
   const isChain = profile === 'chain';
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick([3, 3, 3, 4, 4, 5]);

@@ -6,7 +6,18 @@ import type { Operation } from '../model/workload.js';
 /** `reset`: the links break. `silent`: they stay open. `in`, `out`: only this direction fails. */
 export type CutKind = 'reset' | 'silent' | 'in' | 'out';
 
+/** New nodes replace all nodes, together or one by one. In an `aborted` deploy, the new nodes are stopped instead of the old. */
+export interface Deploy {
+  readonly kind: 'deploy';
+  readonly how: 'blue-green' | 'rolling' | 'aborted';
+  /** The time between the start of a node's drain and its kill. With 0 it does not drain. */
+  readonly noticeMs: number;
+  /** The old addresses do not even refuse connections afterwards. */
+  readonly isSilent: boolean;
+}
+
 export type JudgeFault =
+  | Deploy
   /** `wipe` is a kill after which the disk is empty. */
   | { readonly kind: 'kill' | 'wipe' | 'drain' | 'stall'; readonly nodes: readonly number[]; readonly forMs: number }
   /** The nodes lose touch with the others, but not with clients. */
@@ -25,7 +36,12 @@ export type JudgeFault =
   /** All clocks are put forward. */
   | { readonly kind: 'jump'; readonly ms: number };
 
-export type Step = { readonly at: number } & (JudgeFault | Operation | { readonly kind: 'backup' });
+/** Steps with the same `partOf` count as one fault. */
+export type Step = { readonly at: number; readonly partOf?: string } & (
+  | JudgeFault
+  | Operation
+  | { readonly kind: 'backup' }
+);
 
 export interface JudgeScenario {
   readonly seed: number;

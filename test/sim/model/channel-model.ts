@@ -7,7 +7,7 @@ import type { Timeline } from './timeline.js';
 
 /** A write without an answer may take its place this long after its caller has given up, because a node retries for 10 s. */
 export const LATE_MS = 12_000;
-/** docs/reference/faults.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
+/** docs/design/faults.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
 const STALL_MS = 4_000;
 /** Nodes that cannot reach each other order their writes by clocks that differ this much. */
 const SKEW_MS = 150;
@@ -15,15 +15,15 @@ const SKEW_MS = 150;
 const FOLLOW_MS = 8_000;
 /** Users whom a fault has kept away are back within this time. */
 export const RETURN_MS = 45_000;
-/** docs/reference/state.md: the keys of such users come back for up to an hour. */
+/** docs/state.md: the keys of such users come back for up to an hour. */
 const HIDDEN_MS = 3_600_000;
-/** docs/reference/faults.md: the clearing of an empty channel is forgotten after a day. */
+/** docs/design/faults.md: the clearing of an empty channel is forgotten after a day. */
 export const CHANNEL_KEPT_MS = 86_400_000;
-/** docs/reference/faults.md: a removal outranks the values that only absent nodes have for a week. */
+/** docs/design/faults.md: a removal outranks the values that only absent nodes have for a week. */
 const TOMBSTONE_MS = 7 * 86_400_000;
 /** What an entry takes besides its data, at most. */
 const ENTRY_BYTES = 200;
-/** docs/reference/state.md: a key takes about 500 bytes more, and its channel 600. */
+/** docs/state.md: a key takes about 500 bytes more, and its channel 600. */
 const KEY_BYTES = 1_100;
 /** An empty channel is remembered for a day, so that its readers get no needless gap. */
 const CHANNEL_BYTES = 450;
@@ -33,7 +33,7 @@ const ID_KEPT_MS = 110_000;
 /** A failed node stays a member for this long. */
 const MEMBER_KEPT_MS = 15 * 60_000;
 
-/** docs/reference/faults.md: removals are remembered in an eighth of the memory. Returns from when these writes may have filled that. */
+/** docs/design/faults.md: removals are remembered in an eighth of the memory. Returns from when these writes may have filled that. */
 export function removalsFillAt(writes: readonly Write[], memoryBytes: number): number {
   const removals = writes.filter(({ kind, isBound }) => kind === 'remove' || kind === 'delete' || isBound);
   const times = removals.map(({ calledAt }) => calledAt).sort((a, b) => a - b);

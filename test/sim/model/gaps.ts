@@ -4,6 +4,7 @@ import {
   describeReading,
   describeWrite,
   type GapEvent,
+  NEVER,
   type ReaderRecord,
   type Rollback,
   type Write,
@@ -14,12 +15,15 @@ import type { GroupWork } from './work.js';
 
 /** A reader that has begun or resumed is up to date after this time. */
 const CONNECT_MS = 1_000;
-/** docs/reference/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
+/** docs/design/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
 const LATE_WORK_MS = 60_000;
+/** docs/design/faults.md: a channel may be quiet for this long without a gap for its subscribers. */
+const QUIET_KEPT_MS = 7 * CHANNEL_KEPT_MS;
 
 interface Facts {
   readonly channels: readonly ChannelModel[];
   readonly rollbacks: readonly Rollback[];
+  readonly damagedAt: readonly number[];
   readonly timeline: Timeline;
   readonly work: GroupWork;
   /** All writes together may fill the memory of a node. */
@@ -36,10 +40,14 @@ export class GapRules {
   *ofReading(channel: ChannelModel, reading: ReaderRecord): Generator<Violation> {
     const { rollbacks, timeline } = this.#facts;
     const gaps = reading.events.filter((event) => event.type === 'gap');
+    const withCause = gaps.filter((gap) => this.#hasCause(channel, reading, gap));
     for (const gap of gaps) {
+      if (withCause.includes(gap)) continue;
       const what = `${describeReading(reading)} got the gap ${gap.reason}${gap.isOfAll ? ' for all channels' : ''}`;
-      const rule = reading.by === 'group' && !gap.isOfAll ? 'work-is-kept' : 'gap-has-cause';
-      if (!this.#hasCause(channel, reading, gap)) yield { rule, time: gap.at, what };
+      if (reading.by === 'group' && this.#losesWork(channel, reading, gap, withCause))
+        yield { rule: 'work-is-kept', time: gap.at, what };
+      else if (timeline.isPrecise(this.#wasCurrentAt(reading, gap.at), gap.at))
+        yield { rule: 'gap-has-cause', time: gap.at, what };
     }
     for (const { to, lostFrom, at } of rollbacks) {
       // the position of a group goes back with the journals, so it proves nothing
@@ -52,6 +60,19 @@ export class GapRules {
     }
   }
 
+  /** Overlapping faults may give a group a needless gap for all channels, but no job may go missing behind it. */
+  #losesWork(channel: ChannelModel, group: ReaderRecord, gap: GapEvent, withCause: readonly GapEvent[]): boolean {
+    if (!gap.isOfAll || isCreatedAgain(gap)) return true;
+    const got = textsOf(group.events);
+    const dueFrom = Math.max(group.subscribedAt, ...withCause.map(({ at }) => at));
+    const isDue = ({ kind, calledAt, returnedAt }: Write): boolean =>
+      kind === 'publish' &&
+      calledAt > dueFrom &&
+      calledAt <= gap.at &&
+      group.endedAt >= this.#facts.timeline.afterCalm(returnedAt, SOON_MS);
+    return channel.stored.some((job) => isDue(job) && !got.has(job.text) && !channel.mayBeDeleted(job, NEVER));
+  }
+
   #hasCause(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent): boolean {
     const { channels, rollbacks, timeline, work, mayEvict } = this.#facts;
     const since = this.#wasCurrentAt(reading, gap.at);
@@ -59,13 +80,16 @@ export class GapRules {
     if (isGroup && isCreatedAgain(gap))
       return rollbacks.some((back) => back.at >= since && back.at <= gap.at && mayLoseGroup(back, reading));
     if (mayEvict && (!isGroup || (!reading.refuses && work.mayBeFull(since, gap.at)))) return true;
-    if (rollbacks.some(({ at }) => at <= gap.at && (at >= since || isFirstLossSince(at, reading, gap)))) return true;
-    if (timeline.wentOnDivided(since, gap.at) || timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
+    const losses = [...rollbacks.map(({ at }) => at), ...this.#facts.damagedAt];
+    if (losses.some((at) => at <= gap.at && (at >= since || isFirstLossSince(at, reading, gap)))) return true;
+    if (timeline.wentOnDivided(since, gap.at)) return true;
+    const isRemembered = reading.by === undefined && timeline.isQuietWithin(QUIET_KEPT_MS, since, gap.at);
+    if (!isRemembered && timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
     if (this.#isAboutLostHolders(reading, gap)) return true;
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
     const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
-    if (gap.isOfAll && timeline.hasReturnAmidChange(since, gap.at)) return true;
+    if (gap.isOfAll && timeline.hasKilledInDeploy('acks', since, gap.at)) return true;
     if (gap.isOfAll) return channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w)));
     const got = textsOf(reading.events.slice(0, reading.events.indexOf(gap)));
     if (gap.reason === 'reset')

@@ -104,12 +104,14 @@ export interface Outage {
   readonly nodes: readonly string[];
   readonly from: number;
   to: number;
-  /** When the fault itself was over. */
-  healedAt?: number;
+  /** Outages with the same name here are one fault, such as the steps of a deploy. */
+  readonly partOf?: string | undefined;
   /** The size of the cluster from now on, with absent and new nodes; by default the one that it began with. */
   readonly members?: number;
   /** Of a join or a drain: the channels that have kept their owner. */
   spared?: readonly string[];
+  /** Of a deploy: how many nodes it has killed together, without time to drain. */
+  killed?: number;
 }
 
 /** At the time `at` the cluster went back to an earlier state, which lacks all that was written after `lostFrom`. */
@@ -172,6 +174,8 @@ export class UserHistory {
   readonly jobs: Job[] = [];
   readonly outages: Outage[] = [];
   readonly rollbacks: Rollback[] = [];
+  /** When a journal was damaged while `acks` nodes were down. That allows a gap, but no loss. */
+  readonly damagedAt: number[] = [];
   readonly errors: ClientError[] = [];
   /** No rule reads these. They show why a client has waited, in a run that cannot be replayed. */
   readonly clientStates: { readonly user: string; readonly at: number; readonly state: string }[] = [];

@@ -51,5 +51,5 @@ test('a group that vanishes otherwise breaks a rule', (t) => {
   const split = ({ outages }: UserHistory) =>
     outages.push({ kind: 'unreachable', nodes: ['a', 'b'], from: 22_000, to: 25_000 });
   for (const addFault of [() => undefined, rollbackTo(21_000), split])
-    t.deepEqual(brokenRules(addFault), ['gap-has-cause']);
+    t.deepEqual(brokenRules(addFault), ['work-is-kept']);
 });

@@ -9,7 +9,7 @@ export const LEASE_MS = { fixed: 4_000, renewed: 8_000 } as const;
 const RENEW_MS = 2_000;
 const LONG_JOB_MS = 18_000;
 const RESTART_MS = 200;
-/** docs/reference/workers.md: a message may be handed out for this long after its deletion. */
+/** docs/workers.md: a message may be handed out for this long after its deletion. */
 const GROUP_STALE_MS = 1_000;
 
 export interface WorkerSetup {
@@ -53,7 +53,7 @@ export class HttpWorker {
     this.#app.ask((api, done) => api.next(random.pick([1, 3, 100]), terms, done), onBatch, WAIT_MS);
   }
 
-  /** docs/reference/workers.md: `consume` creates a group again that is gone, and reports the gap `reset`. */
+  /** docs/workers.md: `consume` creates a group again that is gone, and reports the gap `reset`. */
   #createAgain(id: string): void {
     const { ports, plan } = this.#setup;
     const onCreated = (): void => {

@@ -14,7 +14,7 @@ import type { Violation } from './violation.js';
 
 /** Readers get at least this long after the acknowledgement of a message, however long its publisher had to wait. */
 const DELIVERY_MS = 2_000;
-/** docs/notifications.md: a message is reported after five seconds. The request takes some time too. */
+/** docs/presence.md: a message is reported after five seconds. The request takes some time too. */
 const UNREACHED_MS = 6_000;
 
 export class ProgressRules {
@@ -36,7 +36,7 @@ export class ProgressRules {
     }
   }
 
-  /** docs/reference/faults.md: while many nodes are away, a repeated id may be refused with `copies`. Its client's later writes wait behind it. */
+  /** docs/design/faults.md: while many nodes are away, a repeated id may be refused with `copies`. Its client's later writes wait behind it. */
   #waitsForAbsentNodes({ user, channel, calledAt }: Write, dueAt: number): boolean {
     const { writes, errors } = this.#history;
     const isToldWhy = (write: Write): boolean =>
@@ -54,7 +54,7 @@ export class ProgressRules {
     for (const write of unreached === undefined ? [] : writes) {
       if (!write.channel.startsWith('@') || write.outcome !== 'stored') continue;
       const reportAt = write.returnedAt + UNREACHED_MS;
-      // docs/notifications.md: the reports of a node's last seconds are lost unless another node takes over and keeps running
+      // docs/presence.md: the reports of a node's last seconds are lost unless another node takes over and keeps running
       if (outages.some(({ kind, from, to }) => kind === 'down' && from <= reportAt && to >= write.calledAt)) continue;
       const time = this.#timeline.afterCalm(reportAt, SOON_MS);
       const what = `in ${write.channel}, ${describeWrite(write)} was not reported by ${seconds(time)}`;
@@ -65,7 +65,7 @@ export class ProgressRules {
   /** Only the first delay is reported, because the later messages wait behind it. */
   *ofReading(channel: ChannelModel, reading: ReaderRecord): Generator<Violation> {
     const { user, events, subscribedAt, endedAt } = reading;
-    const pauses = this.#timeline.pausesOf(reading);
+    const pauses = this.#timeline.pausesOf(reading, this.#timeline.overlappingFaults);
     const dueAfter = (at: number) => this.#dueAt(user, at, (from) => this.#timeline.deliveryDueAt(from, pauses));
     const late = (time: number, what: string): Violation => ({
       rule: 'served-soon',
@@ -87,7 +87,7 @@ export class ProgressRules {
     }
   }
 
-  /** docs/reference/faults.md: a message in an outbox waits until its user is back. Once a reader has it, it no longer waits. */
+  /** docs/design/faults.md: a message in an outbox waits until its user is back. Once a reader has it, it no longer waits. */
   #sentAt({ text, calledAt, resumedAt = [] }: Write): number {
     const wasReadBefore = (at: number): boolean =>
       this.#history.readings.some(({ events }) =>

@@ -86,6 +86,12 @@ class Story {
     return this;
   }
 
+  /** The last reader gets its last event at this time. */
+  lastAt(at: number): this {
+    Object.assign(this.history.readings.at(-1)!.events.at(-1)!, { at: at * 1_000 });
+    return this;
+  }
+
   /** Changes the last reader. */
   reads(fields: Partial<ReaderRecord>): this {
     Object.assign(this.history.readings.at(-1)!, fields);
@@ -138,6 +144,11 @@ class Story {
   holds(at: number, bytes: number): this {
     this.history.memory.push({ node: 'a', at: at * 1_000, bytes });
     return this;
+  }
+
+  /** Node a is down from the beginning, and a link between the others breaks too. */
+  overlapsUntil(to: number): this {
+    return this.away(0, to, 'a', 'down').away(0.5, 1, '', 'unsettled');
   }
 
   get broken(): Rule[] {
@@ -558,6 +569,39 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'refusal-has-cause',
     backlog(10, 'x').reads({ refuses: true }).write(2, 'publish', 'y', { outcome: 'overloaded' }),
     backlog(900_000, 'x').reads({ refuses: true }).write(2, 'publish', 'y', { outcome: 'overloaded' }),
+  ],
+  [
+    'a reader gets a needless gap long after overlapping faults',
+    'gap-has-cause',
+    one().overlapsUntil(20).reader(100, 'x', 'gap').lastAt(31),
+    one().overlapsUntil(20).reader(100, 'x', 'gap').lastAt(29),
+  ],
+  [
+    'a reader still waits 10 s after overlapping faults',
+    'served-soon',
+    one().overlapsUntil(60).reader(100, 'x').lastAt(71),
+    one().overlapsUntil(60).reader(100, 'x').lastAt(69),
+  ],
+  [
+    'a publisher still waits 10 s after overlapping faults',
+    'answered-soon',
+    story().overlapsUntil(60).write(20, 'publish', 'x', { returnedAt: 71_000 }),
+    story().overlapsUntil(60).write(20, 'publish', 'x', { returnedAt: 69_000 }),
+  ],
+  [
+    'faults cost a worker its lease although they do not overlap',
+    'lease-is-kept',
+    story().job(1, 20, true).away(2, 5, 'a').away(15, 30, 'b'),
+    story().job(1, 20, true).overlapsUntil(30),
+  ],
+  ['overlapping faults lose a message', 'nothing-lost', two().overlapsUntil(20).read(3, 'history', 'y')],
+  ['overlapping faults hide a message without a gap', 'no-silent-hole', two().overlapsUntil(20).reader(100, 'y')],
+  ['overlapping faults undo a deletion', 'gone-is-gone', deleted().overlapsUntil(20).read(3, 'history', 'x')],
+  [
+    'a job is missing behind a gap that overlapping faults have caused',
+    'work-is-kept',
+    two().overlapsUntil(20).reader(100, 'gap of all', 'y').by('group'),
+    two().overlapsUntil(20).reader(100, 'gap of all', 'x', 'y').by('group'),
   ],
   ['a node exceeds its memory', 'within-memory', story().holds(1, 2 * MEMORY_BYTES), story().holds(1, 1_000)],
   ['cleared keys keep their memory', 'memory-returns', large().holds(5_000, 300_000), large().holds(200, 300_000)],

@@ -73,6 +73,7 @@ class Judge {
     const gaps = new GapRules({
       channels: [...this.#channels.values()],
       rollbacks,
+      damagedAt: history.damagedAt,
       timeline: this.#timeline,
       work: this.#work,
       mayEvict,
@@ -108,6 +109,7 @@ class Judge {
     if (
       (hasCause === undefined || isLate) &&
       !write.wasLeft &&
+      this.#timeline.isPrecise(calledAt, calledAt) &&
       this.#timeline.isSteady(calledAt, Math.min(returnedAt, calledAt + ANSWER_MS))
     )
       report('available', 'failed or waited, although enough nodes were up');
@@ -191,7 +193,7 @@ class Judge {
     if (kind === 'state') return this.#checkState(channel, read, shown, earlier, report);
     const messages = shown.filter((write) => write.kind === 'publish');
     for (const [i, write] of messages.entries()) {
-      // docs/reference/faults.md: a group keeps a message beyond its age, but after a split not always its id
+      // docs/design/faults.md: a group keeps a message beyond its age, but after a split not always its id
       const isFreed = (other: Write) =>
         this.#isDivided(write) && write.returnedAt - other.calledAt > this.#settings.limitsOf(write.channel).ageMs;
       const twin = messages
@@ -278,7 +280,7 @@ class Judge {
       else if (event.type === 'deleted') {
         for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
       } else {
-        // docs/reference/workers.md: a group still hands out a message that it has fetched if a gap hides the deletion
+        // docs/workers.md: a group still hands out a message that it has fetched if a gap hides the deletion
         const writtenAt = this.#writes.get(event.text)?.calledAt ?? NEVER;
         const mayMissDeletion =
           reading.by === 'group' &&
@@ -337,7 +339,7 @@ class Judge {
     }
   }
 
-  /** docs/reference/storage.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
+  /** docs/storage.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
   #mayBeForgottenUnread({ calledAt, returnedAt }: Write): boolean {
     const isBackBy = returnedAt + (this.#timeline.isCalm(calledAt - RETURN_MS, calledAt) ? 0 : RETURN_MS);
     return this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, calledAt, isBackBy);

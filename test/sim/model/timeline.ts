@@ -1,28 +1,30 @@
 /** Says in which condition the cluster was at a time, because some promises are suspended while nodes are away. */
 import { NEVER, type Outage, type Period, type ReaderRecord, type Settings } from './history.js';
+import { overlapsOf } from './overlaps.js';
 
 /** docs/guarantees.md: callers and readers are served within this time after a fault. */
 export const SOON_MS = 10_000;
-/** docs/reference/faults.md: for 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
-const PATIENT_MS = 34_000;
 /** A node that was down spends the end of its outage joining, so tables change then. */
 const REJOIN_MS = 1_000;
 /** docs/operations.md: a failed node stays a member for this long. */
 const FORGET_MS = 15 * 60_000;
 
 export class Timeline {
+  /** The periods of overlapping faults. They suspend only the rules of precision. */
+  readonly overlappingFaults: readonly Period[];
   readonly #outages: readonly Outage[];
   readonly #settings: Settings;
   readonly #divided: Period[] = [];
   /** The divided periods in which some nodes have gone on without the others. */
   readonly #continued: Period[] = [];
-  /** Each restarts the time within which a write is answered: a fault begins or ends, a stall follows another, or too few nodes are up. */
+  /** Each restarts the time within which a write is answered: a fault begins or ends, or too few nodes are up. */
   readonly #delays: Period[];
 
   constructor(outages: readonly Outage[], settings: Settings) {
     this.#outages = outages;
     this.#settings = settings;
     const { acks, meetMs } = settings;
+    this.overlappingFaults = overlapsOf(outages, meetMs);
     const away = outages
       .filter(isAway)
       .map(({ nodes, from, to }) => ({ nodes, from, to: to + meetMs }))
@@ -43,7 +45,6 @@ export class Timeline {
     this.#delays = [
       ...edges.map((at) => ({ from: at, to: at })),
       ...outages.filter(({ kind }) => kind === 'suspended'),
-      ...stalls.filter(({ from }) => stalls.some((other) => other.from < from && other.to + PATIENT_MS > from)),
       ...spans.filter((span) => settings.nodes - this.#awayThrough(span) < acks),
     ];
     for (const span of spans) {
@@ -51,7 +52,10 @@ export class Timeline {
       const absent = this.#awayThrough(span);
       // docs/concepts.md: in a cluster of one or two nodes, a single node accepts messages
       const needed = members - this.#formerMembersIn(span) <= 2 ? 1 : acks;
-      if (absent >= acks && members - absent >= needed) this.#continued.push(span);
+      // a node that only stalls has stored nothing alone, and knows that when it returns
+      const isOneStall =
+        absent - this.#formerMembersIn(span) === 1 && stalls.some(({ from, to }) => from <= span.from && to >= span.to);
+      if (absent >= acks && members - absent >= needed && !isOneStall) this.#continued.push(span);
     }
   }
 
@@ -78,7 +82,7 @@ export class Timeline {
 
   /** By when a write that is called at this time has its answer. */
   answerDueAt(from: number): number {
-    return afterFree(from, this.#delays);
+    return afterFree(from, [...this.#delays, ...this.overlappingFaults]);
   }
 
   /** By when a reader has a message that is written at this time. In a split it may be on the other side. */
@@ -96,40 +100,32 @@ export class Timeline {
   /** `copies` nodes or more are away, so a node that is left may own a channel of which it has never had a copy. */
   mayLackAllHolders(at: number): boolean {
     const absent = this.#awayThrough({ from: at, to: at });
+    if (this.hasKilledInDeploy('copies', at, at)) return true;
     return absent >= this.#settings.copies && absent < this.#membersAt(at);
   }
 
-  /** A node came back just as another failed, joined or left, so no node may have been there to see what it brought. */
-  hasReturnAmidChange(from: number, to: number): boolean {
-    const changes = this.#outages.filter((outage) => outage.kind !== 'suspended' && overlaps(outage, from, to));
-    // a node that joins waits until it has noticed that a member does not answer
-    const lengthOf = ({ kind }: Outage): number => (kind === 'unsettled' ? this.#settings.noticeMs : REJOIN_MS / 2);
-    const isDuringReturn = (back: Outage, other: Outage): boolean =>
-      other.nodes.some((node) => !back.nodes.includes(node)) &&
-      other.from > back.from &&
-      other.from >= (back.healedAt ?? back.to) - lengthOf(other) &&
-      other.from <= back.to + this.#settings.meetMs;
-    return changes.some((back) => isAway(back) && changes.some((other) => isDuringReturn(back, other)));
+  /** A deploy has killed at least this many nodes at once. The others cannot tell at first whether those run on, and store messages. */
+  hasKilledInDeploy(count: 'acks' | 'copies', from: number, to: number): boolean {
+    const { [count]: min, noticeMs } = this.#settings;
+    return this.#outages.some((outage) => (outage.killed ?? 0) >= min && overlaps(outage, from - noticeMs, to));
   }
 
-  hasOneFaultAtMost(from: number, to: number): boolean {
-    const current = this.#outages.filter((outage) => overlaps(outage, from, to));
-    // the start of a node belongs to the fault that has stopped it
-    const isPartOf = (part: Outage, whole: Outage) =>
-      whole.kind === 'down' && whole.from < part.from && whole.to >= part.to;
-    const faults = current.filter(
-      (part) => part.kind !== 'unsettled' || !current.some((whole) => isPartOf(part, whole)),
-    );
-    return faults.length <= 1 && faults[0]?.kind !== 'suspended' && !this.isDivided(from, to);
+  /** There was one fault at a time, or none, so the rules of precision apply. */
+  isPrecise(from: number, to: number): boolean {
+    return !this.overlappingFaults.some((period) => overlaps(period, from, to));
+  }
+
+  isSuspended(from: number, to: number): boolean {
+    return this.#outages.some((outage) => outage.kind === 'suspended' && overlaps(outage, from, to));
   }
 
   /** The times in which a reader gets nothing by its own fault. After a fault of a node, a dead worker's lease may begin again. */
-  pausesOf({ pauses = [], crashedAt = [] }: ReaderRecord): Period[] {
+  pausesOf({ pauses = [], crashedAt = [] }: ReaderRecord, others: readonly Period[] = []): Period[] {
     const crashes = crashedAt.map((at) => ({
       from: at,
-      to: this.isCalm(at, at + SOON_MS) ? at : this.deliveryDueAt(at),
+      to: this.isCalm(at, at + SOON_MS) ? at : this.deliveryDueAt(at, others),
     }));
-    return [...pauses, ...crashes];
+    return [...pauses, ...crashes, ...others];
   }
 
   /** Nothing has happened but joins and drains that left the channel with its owner. */
@@ -180,6 +176,13 @@ export class Timeline {
       until = Math.max(until, outage.to + this.#settings.meetMs);
     }
     return false;
+  }
+
+  /** No node was away in this period, and all jumps of the clocks so far add up to less than `lengthMs`. */
+  isQuietWithin(lengthMs: number, from: number, to: number): boolean {
+    const jumps = this.#outages.filter((outage) => outage.kind === 'suspended' && outage.from <= to);
+    const passedMs = jumps.reduce((sum, jump) => sum + jump.to - jump.from, 0);
+    return passedMs < lengthMs && !this.#outages.some((outage) => isAway(outage) && overlaps(outage, from, to));
   }
 
   /** The end of the first calm period of this length that begins at `from` or later. */

@@ -35,9 +35,14 @@ export class GroupWork {
           what: `two workers have ${channel}: ${describeJob(other)}, and ${describeJob(job)}`,
         };
       const what = `a worker that has renewed its lease of ${channel} since ${seconds(from)} has lost it`;
-      if (lostAt !== undefined && this.#timeline.hasOneFaultAtMost(from, lostAt))
+      if (lostAt !== undefined && this.#mustKeepLease(from, lostAt))
         yield { rule: 'lease-is-kept', time: lostAt, what };
     }
+  }
+
+  #mustKeepLease(from: number, to: number): boolean {
+    const timeline = this.#timeline;
+    return timeline.isPrecise(from, to) && !timeline.isDivided(from, to) && !timeline.isSuspended(from, to);
   }
 
   /** Whether the waiting work of groups may have used up its memory between these times. */

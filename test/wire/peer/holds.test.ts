@@ -37,3 +37,8 @@ test('a hold in the journal belongs to all slots, and is refused if it is damage
   writer.bytes[writer.length - 1] = 0;
   t.throws(() => readFacts(writer.bytes, 0, writer.length), { message: /hold/ });
 });
+
+test('a hold is refused if its next version could not be sent', (t) => {
+  const message = encodeHolds({ type: 'hold', req: 0, hold: { ...hold, version: Number.MAX_SAFE_INTEGER } });
+  t.throws(() => decodeHolds(message), { message: /cannot be raised/ });
+});

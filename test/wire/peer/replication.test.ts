@@ -26,6 +26,14 @@ const MESSAGES: readonly [ReplicationMessage, string][] = [
   [{ type: 'cover-ask' }, '9119'],
   [{ type: 'cover-ask', withdrawnIn: 0 }, '921900'],
   [{ type: 'cover-grant' }, '911a'],
+  [{ type: 'incomplete', added: [300], removed: [] }, '931e91cd012c90'],
+  [
+    { type: 'refill-ask', request: 1, slot: 300, evicted: held, stamp: 2, count: 3, bytesMax: 4 },
+    '971f01cd012c93cd012ca84162436445663031ff020304',
+  ],
+  [{ type: 'refill-next', request: 1 }, '922001'],
+  [{ type: 'refill-part', request: 1, bytes: Buffer.from('ab', 'hex') }, '932101c401ab'],
+  [{ type: 'refill-step', request: 1, outcome: 'done', sent: held }, '9422010393cd012ca84162436445663031ff'],
 ];
 
 for (const [message, hex] of MESSAGES) {
@@ -80,6 +88,16 @@ test('the encoding of the parts of a push that are not entries is unchanged', (t
   t.deepEqual(readFacts(bytes, removedAt, bytes.length - removedAt), { type: 'removed', ...removed });
   const earlier = readFacts(bytes, removedAt, bytes.length - removedAt - 2);
   t.like(earlier, { producers: removed.producers, removedStamp: 0, clearedStamp: 0 }, 'without the last two numbers');
+});
+
+test('apart from its flag, a shortfall is a summary that removes nothing, which is how earlier releases read it', (t) => {
+  const shortfall = { slot: 300, log, s: 7, stamp: 9, forgottenStamp: 8 };
+  const logs = [{ id: log, end: 7, purgedUpTo: 0, forgottenStamp: 9 }];
+  const parts = new PartWriter();
+  parts.shortfall(shortfall);
+  const end = parts.summary({ slot: 300, followsAllValues: false, unlistedUpTo: 8, logs });
+  t.deepEqual(readFacts(parts.bytes, 0, end), { type: 'shortfall', shortfall });
+  t.deepEqual(parts.bytes.subarray(1, end), parts.bytes.subarray(end + 1, parts.length));
 });
 
 test('the encoding of a slot summary and of removed ids is unchanged', (t) => {

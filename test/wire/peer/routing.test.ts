@@ -5,7 +5,7 @@ import type { Entry, NewMessage } from '../../../lib/wire/entry/entry.js';
 import { bytesOf, NO_PLACE } from '../../../lib/wire/entry/entry-bytes.js';
 import { lengthOf, viewOf } from '../../../lib/wire/entry/entry-head.js';
 import { readDelivered } from '../../../lib/wire/entry/entry-reader.js';
-import type { LogId } from '../../../lib/wire/ids.js';
+import type { LogId, NodeId } from '../../../lib/wire/ids.js';
 import { decodeRouting, encodeRouting, type RoutingMessage } from '../../../lib/wire/peer/routing.js';
 
 const packr = new Packr({ useRecords: false });
@@ -40,6 +40,9 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
   ],
   [{ type: 'feed-gap', channel: 'c', streamId: 3, reason: 'size', position: '1~' }, '9530a16303a473697a65a2317e'],
   [{ type: 'feed-position', channel: 'c', streamId: 3, position: '1~' }, '9431a16303a2317e'],
+  [{ type: 'copies-ask', iteration: 'ab', isJoining: true }, '9346a26162c3'],
+  [{ type: 'copies-done', iteration: 'ab' }, '9247a26162'],
+  [{ type: 'gone', id: 'a'.repeat(20) as NodeId, generation: 5, incarnation: 1 }, `9448b4${'61'.repeat(20)}0501`],
   [{ type: 'feed-end', channel: 'c', streamId: 3 }, '9332a16303'],
   [{ type: 'read', req: 2, channel: 'c', after: '1~', limit: 512 }, '953302a163a2317ecd0200'],
   [

@@ -6,10 +6,23 @@
 {{- if eq .name "halod" }}
 {{- $before := .args | default list }}
 
+{{- range $name := list "history" "history-bytes" "history-age" "history-memory" "channels" }}
+{{- $flag := print "--" $name "[= ]" }}
+{{- if and (regexMatch $flag (join " " $before)) (not (regexMatch $flag (join " " $args))) }}
+{{- fail (printf "This upgrade would reset options.%s, which can delete messages. Repeat your earlier values, or set the option to its default. See \"Upgrading\" in docs/kubernetes.md." $name) }}
+{{- end }}
+{{- end }}
+
 {{- if and (dig "status" "replicas" 0 $installed) (or $.Values.autoscaling.enabled (int $.Values.replicas)) }}
 {{- $stopFirst := "needs all nodes to be stopped first. See \"Stopping all nodes\" in docs/kubernetes.md." }}
 {{- if ne (include "halod.quorum" $before) (include "halod.quorum" $args) }}
 {{- fail (print "A change of copies or acks " $stopFirst) }}
+{{- end }}
+{{- range $name := list "cluster" "slots" }}
+{{- $value := include "halod.option" (list $before $name) }}
+{{- if ne $value (include "halod.option" (list $args $name)) }}
+{{- fail (printf "options.%s must remain %s, because the running nodes and their volumes depend on it." $name $value) }}
+{{- end }}
 {{- end }}
 {{- if ne (empty .command) (empty $.Values.maintenance) }}
 {{- fail (print "A change of maintenance " $stopFirst) }}

@@ -8,6 +8,8 @@ kind: Secret
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "halod.labels" . | nindent 4 }}
+  # The volumes outlive the release, and so do the keys and tokens that apps hold.
+  annotations: {helm.sh/resource-policy: keep}
 type: Opaque
 data:
   {{- range $name := list "HALOD_CLUSTER_SECRET" "HALOD_API_KEY" "HALOD_TOKEN_SECRET" }}

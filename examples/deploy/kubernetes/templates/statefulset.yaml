@@ -87,7 +87,7 @@ spec:
           {{- end }}
           args:
             - start
-            - --host=0.0.0.0
+            - '--host=::'
             - --port=7400
             - --seed={{ .Release.Name }}-nodes
             - --data=/data

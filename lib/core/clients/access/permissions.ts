@@ -20,6 +20,8 @@ export class Permissions {
   }
 
   maySubscribe(client: ClientAccess, channel: string): boolean {
+    const chosenAt = client.grants.chosen?.allowedAt(channel);
+    if (chosenAt !== undefined && !this.#revocations.isKicked(client, channel, chosenAt)) return true;
     if (!maySubscribe(client.grants, client.user, channel)) return false;
     // the app is not asked about a user's own channel
     if (channel === `@${client.user}`) return !this.#revocations.isKicked(client, channel);

@@ -4,6 +4,7 @@
  * revocations that were lost.
  */
 
+import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { encodeRevocations, type Revocation, type RevocationMessage } from '../../../wire/peer/revocations.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
@@ -13,6 +14,8 @@ import type { RevocationRequest, Revocations } from './revocations.js';
 
 /** A call to `revoke` is answered after at most `answerMs`. */
 export const REVOKE_TIMES = { answerMs: 1_000, digestMs: 2_000 } as const;
+/** A `refresh` that makes the app choose channels also waits for the app, and for the positions of the added channels. */
+const CHOOSING_MS = TIMEOUTS.appAnswerMs + TIMEOUTS.readMs;
 /** As `req`: the sender waits for no confirmation. */
 const NO_REQUEST = 0;
 
@@ -21,7 +24,8 @@ export interface RevocationResult {
   /** The number of nodes that have applied the call, including this one. */
   readonly nodes: number;
   /**
-   * The number of live nodes that have not confirmed the call within a second. They apply it once they can be reached.
+   * The number of live nodes that have not confirmed the call within a second, or within 15 s for a `refresh` with
+   * `subscriptions`. They apply it once they can be reached.
    */
   readonly missing: number;
 }
@@ -46,14 +50,14 @@ export class RevocationSpread {
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void): void {
     const entry = this.#parts.revocations.add(request);
     this.#apply([entry]);
-    const { self, directory, enforcement, requests } = this.#parts;
+    const { self, directory, ports, requests } = this.#parts;
     const toAll: PeerRequest<Merged> = {
       send: (to, req) => {
-        if (to === self) enforcement.whenDone(() => requests.onAnswer(self, { type: 'revocations-merged', req }));
+        if (to === self) this.#whenApplied([entry], () => requests.onAnswer(self, { type: 'revocations-merged', req }));
         else this.#send(to, { type: 'revocations', req, wantsYours: false, items: [entry] });
       },
       answerTypes: ['revocations-merged'],
-      timeoutMs: REVOKE_TIMES.answerMs,
+      timeoutMs: entry.kind === 'refresh' && ports.chooseAgain ? CHOOSING_MS : REVOKE_TIMES.answerMs,
       endsOn: ['link-down'],
     };
     requests.askAll([...directory.livePeers(), self], toAll, (applied, missing) =>
@@ -64,6 +68,14 @@ export class RevocationSpread {
   #apply(added: readonly Revocation[]): void {
     this.#parts.enforcement.enforce(added);
     this.#parts.ports.revocationsChanged?.();
+  }
+
+  /** Lets the app choose the channels of refreshed users, and calls `done` once all revocations so far are in effect. */
+  #whenApplied(entries: readonly Revocation[], done: () => void): void {
+    const { enforcement, ports } = this.#parts;
+    const users = entries.filter(({ kind }) => kind === 'refresh').map(({ subject }) => subject);
+    if (users.length === 0 || ports.chooseAgain === undefined) enforcement.whenDone(done);
+    else ports.chooseAgain(users, () => enforcement.whenDone(done));
   }
 
   /** A peer that may have just started needs all revocations before it serves clients. */
@@ -80,7 +92,9 @@ export class RevocationSpread {
         if (added.length > 0) this.#apply(added);
         const reply = this.#parts.requests.replyTo(from, (merged: Merged) => this.#send(from, merged));
         const { req } = m;
-        if (req > NO_REQUEST) this.#parts.enforcement.whenDone(() => reply({ type: 'revocations-merged', req }));
+        // a refresh that has lost against a concurrent one is not added, but may follow a later change in the app
+        if (req > NO_REQUEST) this.#whenApplied(m.items, () => reply({ type: 'revocations-merged', req }));
+        else this.#whenApplied(added, () => undefined);
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });
         return;
       }

@@ -363,8 +363,9 @@ export class Session {
     else this.#readers?.delete(channel);
   }
 
-  #queryHistory(m: Extract<ClientMessage, { type: 'history' }>, now: number): void {
-    const { ref, channel } = m;
+  /** The node adds `hasWriter` to a request with `writer`, because the core does not know about writers. */
+  #queryHistory(m: Extract<ClientMessage, { type: 'history' }> & { hasWriter?: boolean }, now: number): void {
+    const { ref, channel, hasWriter } = m;
     const isGone = (): boolean => this.state === 'closed' || this.sink.full === true;
     const mayContinue = (): boolean => !isGone() && this.sink.isInDebt !== true;
     const answer: ResultCallback<HistoryResult> = (result) => {
@@ -373,7 +374,8 @@ export class Session {
       const { permissions } = this.#parts;
       if (!permissions.maySubscribe(this, channel)) return this.refuse(m, permissions.refuseReading(this, channel));
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
-      this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
+      const page = historyAnswer(result.value, (entry) => new HistoryMessage(entry));
+      this.send({ type: 'history', ref, ...page, ...(hasWriter !== undefined && { hasWriter }) });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
     this.#query(answer, (done) =>

@@ -123,6 +123,7 @@ export class Sessions implements SessionHost {
       next,
       spreadMs,
       keys: true,
+      ...(this.parts.options.messageSize !== undefined && { messageSize: this.parts.options.messageSize }),
     };
   }
 

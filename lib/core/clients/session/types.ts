@@ -20,6 +20,10 @@ export interface SessionSink {
   readonly full?: boolean;
   /** The client's user or address has sent or received too much, so requests that still wait get an error. */
   readonly isInDebt?: boolean;
+  /** The name of the transport, for operators. A poll has none, because it is not a lasting connection. */
+  readonly transport?: string;
+  /** The bytes that the node buffers for the connection, for operators. */
+  readonly waitingBytes?: number;
   /** The patterns that the client reads, for operators. */
   readonly patterns?: readonly string[];
   /** Charges the client's user and address for costly work, counted in messages. */

@@ -7,6 +7,7 @@
 import type { Generation, NodeId } from '../../../wire/ids.js';
 import type { Claim, MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
 import { assert } from '../../runtime/errors.js';
+import { StallClock } from '../../runtime/stall-clock.js';
 import type { TableMember } from '../table/types.js';
 import { AntiEntropy } from './anti-entropy.js';
 import { Founding } from './founding.js';
@@ -58,6 +59,7 @@ export class Membership {
   #hasHadLink = false;
   /** When the earliest timer of any component is due, not counting the table's schedule. */
   #tickAt = Number.POSITIVE_INFINITY;
+  readonly #stalls = new StallClock();
   /** True before `start`, and after a newer process has replaced this one. Ticks, links and messages are then ignored. */
   #isStopped = true;
   /** The view has changed during the current input. `#endInput` reports that once. */
@@ -142,6 +144,7 @@ export class Membership {
   start(now: number): void {
     assert(this.#isStopped, 'a running membership is not started again');
     this.#now = now;
+    this.#stalls.onRunning(now);
     this.#isStopped = false;
     this.#tableSchedule.reset();
     this.#tableSchedule.onChange(now, AT_ONCE);
@@ -157,9 +160,29 @@ export class Membership {
     return this.#view.entries;
   }
 
-  /** The members that were removed from the view in the last `tombstoneMs`, the earliest first. */
+  /** The members that were removed from the view in the last `tombstoneMs` and may return, the earliest first. */
   forgotten(): Iterable<{ readonly record: MemberRecord; readonly forgottenAt: number }> {
-    return this.#view.tombstones.values();
+    return [...this.#view.tombstones.values()].filter(({ isGone }) => !isGone);
+  }
+
+  /** Removes a failed member at once, and stops expecting it back. If it does return, it refutes that like any other claim. */
+  forgetForGood(id: NodeId, version: RecordVersion, now: number): void {
+    if (this.#isStopped) return;
+    this.#beginInput(now);
+    const entry = this.#view.get(id);
+    if (entry && this.#reaper.mayForget(entry, version)) this.#reaper.forget(entry, entry.record, now);
+    this.#view.markGone(id, version);
+    this.#endInput();
+  }
+
+  /** Whether the node was removed by `forgetForGood`. */
+  isGone(id: NodeId): boolean {
+    return this.#view.tombstones.get(id)?.isGone === true;
+  }
+
+  /** Also returns the records of forgotten members. */
+  recordOf(id: NodeId): MemberRecord | undefined {
+    return this.#view.recordOf(id);
   }
 
   get(id: NodeId): Member | undefined {
@@ -405,8 +428,7 @@ export class Membership {
 
   /** Detects a blocked event loop: an input that arrives long after a tick was due. */
   #beginInput(now: number): void {
-    // If the previous input came after `#tickAt`, the event loop still ran then, so only the time since that input counts.
-    const lateMs = now - Math.max(this.#tickAt, this.#now);
+    const lateMs = this.#stalls.onRunning(now, this.#tickAt);
     this.#now = now;
     if (lateMs > this.#timing.lateMs) this.#extendDeadlines(now, lateMs);
   }

@@ -2,7 +2,8 @@
  * The other members of the cluster, which a node stores for its next start. Otherwise the first node back after an outage
  * would believe that it is alone.
  */
-import { Packr, Unpackr } from 'msgpackr';
+import { Packr } from 'msgpackr/pack';
+import { Unpackr } from 'msgpackr/unpack';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { type MemberRecord, packRecord, unpackRecord } from '../../../wire/peer/membership.js';

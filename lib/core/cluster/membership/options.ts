@@ -130,7 +130,7 @@ export interface MembershipOptions {
   readonly url: string;
   readonly weight: number;
   readonly zone: string;
-  /** The release of halod that this node runs. */
+  /** The release of halod that this node runs, and its deployment (deployment-label.ts). */
   readonly version: string;
   /** URLs of nodes to join (reconnector.ts). The node's own URL belongs here only if it may lead to other nodes too. */
   readonly seeds: readonly string[];

@@ -15,6 +15,9 @@ import { compareVersions, type RecordVersion } from './record.js';
 import type { Suspicion } from './suspicion.js';
 import { isLive, type Member, type MemberState } from './types.js';
 
+/** The fields of a record on which the table depends. `version` includes the deployment. */
+const TABLE_FIELDS = ['weight', 'zone', 'version'] as const;
+
 export class MemberEntry implements Member {
   readonly id: NodeId;
   // The fields that every claim needs come first, so that reading them takes few cache lines.
@@ -73,6 +76,8 @@ function isProvisioned({ state }: MemberRecord): boolean {
 export interface Tombstone extends RecordVersion {
   readonly record: MemberRecord;
   readonly forgottenAt: number;
+  /** A deploy has replaced the member, or an operator has given it up, so it does not count as missing. */
+  readonly isGone?: true;
 }
 
 /** `forgotten`: the member was forgotten, and the record is not newer. `full`: there is no room for another member. */
@@ -213,6 +218,13 @@ export class MembershipView {
     this.#events.onTransition(entry, from, 'forgotten', 'forgotten');
   }
 
+  /** Has no effect unless this version of the member is forgotten. */
+  markGone(id: NodeId, version: RecordVersion): void {
+    const tombstone = this.tombstones.get(id);
+    if (tombstone && compareVersions(version, tombstone.record) >= 0)
+      this.tombstones.set(id, { ...tombstone, isGone: true });
+  }
+
   setMet(entry: MemberEntry, met: boolean): void {
     entry.met = met;
     this.#events.onMetChange();
@@ -263,8 +275,7 @@ export class MembershipView {
     assert(this.suspects.size <= this.#liveCount && this.#liveCount <= this.size, 'suspects <= live <= members');
     if (wasProvisioned && entry.provisioned) {
       if (entry.live !== wasLive) this.#events.onTableChange(true);
-      else if (entry.record.weight !== previous.weight || entry.record.zone !== previous.zone)
-        this.#events.onTableChange(false);
+      else if (TABLE_FIELDS.some((field) => entry.record[field] !== previous[field])) this.#events.onTableChange(false);
     } else if (wasProvisioned !== entry.provisioned) {
       this.#provisionedCount += entry.provisioned ? 1 : -1;
       this.#events.onTableChange(false);

@@ -11,6 +11,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { hash32, slotOf } from '../../../wire/slot.js';
 import { InvariantBroken } from '../../runtime/errors.js';
+import { firstInOrder, largeDeployments } from './deployments.js';
 import { type Layout, LayoutCache } from './layout.js';
 import type { NodeRanking } from './node-ranking.js';
 import { finish, overSlots, type Steps } from './steps.js';
@@ -46,9 +47,16 @@ export function* tableInSteps(
   checkMembers(sorted);
   const description = describe(parameters, sorted);
   const liveDigits = sorted.map((member) => (member.live ? '1' : '0')).join('');
-  const layout = sorted.length === 0 ? undefined : yield* cache.layout(parameters, sorted, description);
+  const layout = sorted.length <= 1 ? undefined : yield* cache.layout(parameters, sorted, description);
   const table = new Table(parameters, sorted, digest64(`${description}|${liveDigits}`), layout);
-  if (layout !== undefined) yield* fillHolders(table, layout);
+  // a single member needs no layout, which saves time at the start of every node
+  if (sorted.length === 1 && sorted[0]!.live) {
+    table.owners.fill(0);
+    for (let at = 0; at < table.holders.length; at += parameters.copies) table.holders[at] = 0;
+  }
+  if (layout === undefined) return table;
+  yield* fillHolders(table, layout);
+  if (table.deployments.length > 0) yield* fillStandbys(table, layout);
   return table;
 }
 
@@ -88,7 +96,7 @@ function checkMembers(sorted: readonly TableMember[]): void {
   }
 }
 
-/** Made by `buildTable`, which fills `owners` and `holders`. */
+/** Made by `buildTable`, which fills `owners`, `holders` and `standbys`. */
 export class Table {
   readonly parameters: TableParameters;
   /** The members in id order, including failed ones. The indices below refer to this list. */
@@ -99,6 +107,10 @@ export class Table {
   readonly owners: Int16Array;
   /** `copies` indices for each slot: distinct live nodes, the owner first; padded with -1 if there are too few. */
   readonly holders: Int16Array;
+  /** The live nodes of each deployment that keeps a copy of every slot. Empty if all live nodes are in one deployment. */
+  readonly deployments: readonly ReadonlySet<NodeId>[];
+  /** For each slot, one index for each of `deployments`: its standby (deployments.ts), or -1 if it has a holder. */
+  readonly standbys: Int16Array;
   readonly #layout: Layout | undefined;
 
   constructor(
@@ -113,6 +125,9 @@ export class Table {
     this.#layout = layout;
     this.owners = new Int16Array(parameters.slots).fill(-1);
     this.holders = new Int16Array(parameters.slots * parameters.copies).fill(-1);
+    const live = members.filter((member) => member.live);
+    this.deployments = largeDeployments(live).filter(({ size }) => size < live.length);
+    this.standbys = new Int16Array(parameters.slots * this.deployments.length).fill(-1);
   }
 
   slotOf(channel: string): Slot {
@@ -130,9 +145,17 @@ export class Table {
     return this.#idsOf(this.holders, slot * copies, (slot + 1) * copies);
   }
 
+  /** The holders of the slot, followed by its standbys. */
+  replicasOf(slot: Slot): NodeId[] {
+    const [holders, { length }] = [this.holdersOf(slot), this.deployments];
+    return length === 0 ? holders : holders.concat(this.#idsOf(this.standbys, slot * length, (slot + 1) * length));
+  }
+
   /** All members, live or not, in the slot's order; the first live one is the owner. It is too slow to call for all slots. */
   orderOf(slot: Slot): NodeId[] {
-    return this.#layout === undefined ? [] : this.#idsOf(this.#layout.ranking.wholeOrder(slot));
+    return this.#layout === undefined
+      ? this.members.map(({ id }) => id)
+      : this.#idsOf(this.#layout.ranking.wholeOrder(slot));
   }
 
   #idsOf(indices: ArrayLike<number>, from = 0, to = indices.length): NodeId[] {
@@ -162,6 +185,16 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
       if (count < holderCount) holders.set(picker.holdersOf(slot), start);
       owners[slot] = holders[start]!;
     }
+  });
+}
+
+function* fillStandbys(table: Table, { ranking }: Layout): Steps<void> {
+  const { parameters, members, deployments, standbys } = table;
+  yield* overSlots(parameters.slots, deployments.length * members.length, (from, to) => {
+    for (let slot = from; slot < to; slot++)
+      for (const [i, ids] of deployments.entries())
+        if (!table.holdersOf(slot).some((id) => ids.has(id)))
+          standbys[slot * deployments.length + i] = firstInOrder(ranking, slot, (node) => ids.has(members[node]!.id));
   });
 }
 

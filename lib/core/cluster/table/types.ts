@@ -8,6 +8,8 @@ export interface TableMember {
   readonly weight: number;
   /** Copies of a slot are placed in different zones if possible. '' is a zone too. */
   readonly zone: string;
+  /** The nodes that are replaced together share this label (deployments.ts). */
+  readonly deployment?: string;
   /** False if it has failed, or if this node has only heard of it from others. It keeps its place in each slot's order. */
   readonly live: boolean;
 }

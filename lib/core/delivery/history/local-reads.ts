@@ -27,7 +27,6 @@ import { othersIn, shortened, withinLimit } from '../../../wire/position/shorten
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { Gap } from '../../log/append.js';
 import type { Channels } from '../../log/channels.js';
-import { lostUpTo } from '../../log/journal/damage.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelPart } from '../../log/storage/channel-part.js';
 import { newestEdit, withNewestEdit } from '../../log/storage/edits.js';
@@ -92,7 +91,7 @@ export class LocalReads {
   /** The position after all delivered messages of the channel. A reader that starts there gets no gap for earlier damage. */
   head(name: string): Position {
     const head = this.#store.channel(name)?.head() ?? EMPTY_POSITION;
-    if (lostUpTo(this.#store) === 0) return head;
+    if (this.#store.faults.lostUpTo === 0) return head;
     const marked = new Map(head);
     this.#skipDamage(name, marked);
     return shortened(marked);
@@ -141,8 +140,9 @@ export class LocalReads {
     const notYet = search === 'over' ? null : 'searching';
     const nothingYet: ReadResult = { gap: null, entries: [], position: from, complete: true, notYet };
     if (search === 'blocking') return nothingYet;
-    const removed = this.#skipRemoved(channel, slot, position);
+    const skipped = this.#skipRemoved(channel, slot, position);
     const hasKeys = this.#store.keys.of(name) !== undefined;
+    const removed = after === 'start' && !hasKeys && channel && this.#beginsAgain(channel, now) ? null : skipped;
     // an evicted channel may have set or removed keys, and a reader that missed those changes has to load the state again
     const mayHaveHadKeys = hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel);
     const mustCheckEviction = (mayHaveHadKeys && from.size > 0) || this.#wasEvicted(name);
@@ -220,12 +220,22 @@ export class LocalReads {
     return first !== undefined && channel!.removedStamp === 0 && this.#store.entries.at(first).isFirst;
   }
 
+  /** A channel that was empty and idle for `emptyChannelTtlMs` has a new beginning, even if this node remembers it for longer. */
+  #beginsAgain(channel: Channel, now: number): boolean {
+    const { entries, options } = this.#store;
+    const idleUpTo = channel.length === 0 ? this.#store.stampAt(now) : entries.stampOf(channel.at(0)!);
+    const idleMs = (idleUpTo - channel.removedStamp) / STAMPS_PER_MS;
+    const expiredMs = channel.length === 0 ? 0 : channel.limits.keptMs;
+    return channel.removedStamp > 0 && idleMs >= Math.max(options.emptyChannelTtlMs, expiredMs);
+  }
+
   /** Moves the position past removed entries. Returns why they were removed; null if the reader misses none. */
   #skipRemoved(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): GapReason | null {
     let reason: GapReason | null = null;
     for (const [id, s] of position) {
       const log = this.#store.log(slot, id);
       if (log === undefined || s >= log.forgottenUpTo || channel?.findPart(log) !== undefined) continue;
+      if (channel?.pastLogsFinishedAt(position).includes(id)) continue;
       // channels were evicted up to this point of the log, and this one may be among them, with messages that the reader lacks
       position.set(id, log.forgottenUpTo);
       reason = 'size';
@@ -247,6 +257,7 @@ export class LocalReads {
     // summary has removed some of its values (`valuesGoneAt`), other nodes may have evicted it, with entries that never came here.
     const wasKept = channel !== undefined && !this.#store.valuesGoneAt.has(channel);
     if (wasKept && named.some((log) => channel.findPart(log) !== undefined)) return false;
+    if (wasKept && channel.pastLogsFinishedAt(position).some((id) => position.has(id))) return false;
     const sizeBefore = position.size;
     // logs that had ended before the reader's newest one began cannot hold anything new for it
     const since = Math.max(0, ...named.map(({ firstStamp }) => firstStamp));
@@ -260,11 +271,11 @@ export class LocalReads {
   }
 
   /**
-   * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (log/journal/damage.ts). If so,
+   * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (log/faults/damage.ts). If so,
    * `position` is changed so that it does not cause the same gap again.
    */
   #skipDamage(name: string, position: Map<LogId, number>, from: Position = position): boolean {
-    const lostStamp = lostUpTo(this.#store);
+    const lostStamp = this.#store.faults.lostUpTo;
     const lostSecond = Math.ceil(lostStamp / STAMPS_PER_MS / 1_000);
     if (lostSecond <= (from.get(DAMAGED_LOG) ?? 0)) return false;
     const slot = this.#slotOf(name);

@@ -96,6 +96,7 @@ export class LostLogs {
     let reason: GapReason | null = null;
     let isSearching = false;
     let isBlocked = false;
+    let finished: readonly LogId[] | undefined;
     for (const [id, s] of from) {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
@@ -108,6 +109,8 @@ export class LostLogs {
       const log = this.#store.log(slot, id);
       const part = log === undefined ? undefined : channel?.findPart(log);
       if (part !== undefined && s <= part.deliveredUpTo) continue;
+      finished ??= channel?.pastLogsFinishedAt(from);
+      if (finished?.includes(id)) continue;
       // not lost: this node has evicted the empty channel
       if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
       const receivedUpTo = this.#store.findSlot(slot)?.seenUpTo(id);

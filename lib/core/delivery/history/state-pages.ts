@@ -40,7 +40,7 @@ export function statePage(
   // keys with an uncommitted value show their previous value. That breaks the order of versions, so only the last page may do it
   const earlier = findValues(store, name, uncommitted, (address) => store.entries.isDelivered(channel!, address));
   const fits = earlier.reduce((sum, entry) => sum + lengthOf(entry), 0) <= LIMITS.statePageBytes;
-  if (fits) return { entries: [...earlier, ...entries], complete: true };
+  if (fits || earlier.length === 1) return { entries: [...earlier, ...entries], complete: true };
   return entries.length > 0 ? { entries, complete: false } : null;
 }
 

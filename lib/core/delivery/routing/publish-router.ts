@@ -68,7 +68,7 @@ const INVALID_DATA = refusal(
 );
 
 export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers'> {
-  readonly ports: Pick<BaseParts['ports'], 'onPublishAnswered'>;
+  readonly ports: Pick<BaseParts['ports'], 'onPublishAnswered' | 'admitLarge'>;
   readonly clock: Pick<ClusterClock, 'at'>;
   readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'linked' | 'wireOf'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
@@ -270,6 +270,9 @@ export class PublishRouter {
 
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
+    // a character takes up to three bytes
+    const refused = request.data.length * 3 > LIMITS.dataBytesMax && this.#parts.ports.admitLarge?.(request);
+    if (refused) return request.done(refused);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
     if (this.#parts.health.lease.isLost(now)) return request.done(LEASE_LOST);
     if (!this.#userShares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);

@@ -5,16 +5,24 @@ import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { checkChannel } from '../../../wire/names.js';
+import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
-import { type ChannelChoice, type PatternMessageOf, WIRE_WITH_RENEWALS } from '../../../wire/peer/patterns.js';
+import {
+  type ChannelChoice,
+  type PatternMessageOf,
+  WIRE_WITH_RENEWALS,
+  WIRE_WITH_RETRIES,
+} from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import { isOfSource } from '../../delivery/grants.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Patterns } from '../patterns/patterns.js';
 import { ASK_AGAIN, mapResult, NO_ANSWER, type PatternRequest, type RequestParts } from '../patterns/requests.js';
-import { checkGroupName, GROUP_PREFIX, mismatchOf } from './names.js';
-import type { GroupSettings } from './storage.js';
+import { attemptSettingsOf, retriesOf } from './attempts.js';
+import { DeadLetterRetry, type RetriedPage, type RetryParts } from './dead-letter-retry.js';
+import { checkGroupName, GROUP_PREFIX, mismatchOf, withRetryChannel } from './names.js';
+import type { GroupSettings, StorageParts } from './storage.js';
 
 const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: false };
 /**
@@ -24,11 +32,12 @@ const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: fals
 const NO_MESSAGES: ChannelChoice = { names: [GROUP_PREFIX], isLiteral: true };
 /** A long wait is made of several requests of this length, so that a silent owner is noticed within `TIMEOUTS.groupCallMs`. */
 const OWNER_WAIT_MS = 3_000;
-const OLD_OWNER = new HalodError(
-  'not-upgraded',
-  "the group's node runs a release without renewals and whenFull; upgrade it",
-);
 const LEASE_LOST = new HalodError('lease-lost', 'the lease has ended, and its messages may be with another worker');
+
+export interface GroupChange extends GroupSettings {
+  /** If the group has to be created, it begins this long ago. An owner of an earlier release begins at the present. */
+  readonly lookbackMs?: number | undefined;
+}
 
 export interface GroupStatus extends GroupSettings {
   readonly name: string;
@@ -85,7 +94,7 @@ export interface BatchRenewal extends Acknowledgement {
   readonly keep: readonly number[];
 }
 
-type CallParts = RequestParts & { readonly health: ClusterHealth };
+type CallParts = RequestParts & RetryParts & StorageParts & { readonly health: ClusterHealth };
 type GroupRequest = Extract<PatternRequest, { group: string }>;
 type GroupAnswer = PatternMessageOf<'group-answer'>;
 
@@ -110,10 +119,12 @@ export class GroupCalls {
    * Creates a group that starts at the current position. If the group exists with the same channels, only the given
    * settings change. A `leaseMs` of 0 counts as not given.
    */
-  put(group: string, { choice, leaseMs, whenFull }: GroupSettings, answer: ResultCallback<GroupSettings>): void {
+  put(group: string, change: GroupChange, answer: ResultCallback<GroupSettings>): void {
+    const { choice, leaseMs, whenFull, lookbackMs } = change;
     checkGroupName(group);
     checkChoice(choice);
     const askedAt = this.#parts.slices.now;
+    const since = lookbackMs ? Math.max(1, this.#parts.channels.store.stampAt(askedAt - lookbackMs)) : undefined;
     this.names((names) => {
       if (!names.ok) return answer(names);
       if (names.value.length >= LIMITS.groupsMax && !names.value.includes(group)) {
@@ -128,10 +139,12 @@ export class GroupCalls {
           group,
           choice,
           leaseMs,
-          whenFull,
+          whenFull: whenFull ?? null,
+          retries: retriesOf(change),
+          since,
           after: parsePlace(page.value.position),
         } as const;
-        this.#call(this.#unlessStale(askedAt, request), answer);
+        this.#call(this.#unlessStale(askedAt, request), mapResult(answer, settingsOf));
       });
     });
   }
@@ -234,11 +247,29 @@ export class GroupCalls {
       () => ({ type: 'group-status', group }),
       (result) => {
         if (!result.ok) return answer(result);
-        const { choice, leaseMs, whenFull, upTo, open, leased, setAside } = result.value;
-        const status = { name: group, choice, leaseMs, whenFull, node: this.#ownerOf(group)!, leased, setAside };
+        const { choice, upTo, open, leased, setAside } = result.value;
+        const status = { name: group, ...settingsOf(result.value), node: this.#ownerOf(group)!, leased, setAside };
         const onCounted = mapResult(answer, (unread: number) => ({ ...status, lag: open + unread }));
-        this.#patterns.questions.count(choice, upTo, onCounted);
+        this.#patterns.questions.count(withRetryChannel(group, choice), upTo, onCounted);
       },
+    );
+  }
+
+  /** Hands a page of the group's dead letters back to it. `cursor` is '' for the first. */
+  retry(group: string, cursor: string, answer: ResultCallback<RetriedPage>): void {
+    checkGroupName(group);
+    const { requests, reads } = this.#patterns;
+    const onHeld: ResultCallback<GroupSettings> = (result) => {
+      if (!result.ok) return answer(result);
+      // such a node would neither keep nor read the retry channel
+      const old = requests.owners().find((id) => (wireOf(this.#parts, id) ?? 0) < WIRE_WITH_RETRIES);
+      if (old !== undefined) return answer(failure(notUpgraded(`node ${old}`, 'retries of dead letters')));
+      new DeadLetterRetry(this.#parts, reads, group, result.value.choice).movePage(cursor, answer);
+    };
+    // writing the settings revives an abandoned group, whose jobs would not be kept
+    this.#call(
+      () => ({ type: 'group-status', group }),
+      (result) => (result.ok ? this.put(group, { choice: result.value.choice, leaseMs: 0 }, onHeld) : answer(result)),
     );
   }
 
@@ -272,16 +303,18 @@ export class GroupCalls {
     answer: ResultCallback<GroupAnswer>,
     timeoutMs: number = TIMEOUTS.groupCallMs,
   ): void {
-    const { network, health } = this.#parts;
+    const { health } = this.#parts;
     let owner: NodeId | undefined;
     const attempt = (done: ResultCallback<GroupAnswer>): void => {
       const request = requestNow();
       if (request === null) return done({ ok: false, error: NO_ANSWER });
       owner = this.#ownerOf(request.group);
       if (owner === undefined) return done({ ok: false, error: ASK_AGAIN });
-      const isOld = (network.wireOf(owner) ?? WIRE_WITH_RENEWALS) < WIRE_WITH_RENEWALS;
-      if (isOld && needsNewOwner(request)) done(failure(OLD_OWNER));
-      else this.#patterns.requests.ask(owner, request, done);
+      const wire = wireOf(this.#parts, owner);
+      const lacking = featureLackingFor(request, wire ?? WIRE_WITH_RENEWALS);
+      if (lacking === null) this.#patterns.requests.ask(owner, readableBy(wire ?? WIRE_WITH_RENEWALS, request), done);
+      else if (wire === undefined) done({ ok: false, error: ASK_AGAIN });
+      else done(failure(notUpgraded("the group's node", lacking)));
     };
     const explain: ResultCallback<GroupAnswer> = (result) => {
       const cause =
@@ -290,6 +323,30 @@ export class GroupCalls {
     };
     this.#patterns.requests.retry(attempt, explain, timeoutMs);
   }
+}
+
+/** Undefined until the node has had a link. */
+export function wireOf({ self, network }: Pick<RequestParts, 'self' | 'network'>, node: NodeId): number | undefined {
+  return node === self ? WIRE_VERSIONS.wire : network.wireOf(node);
+}
+
+function settingsOf({ choice, leaseMs, whenFull, retries }: GroupAnswer): GroupSettings {
+  return { choice, leaseMs, whenFull, ...attemptSettingsOf(retries) };
+}
+
+function readableBy(wire: number, request: GroupRequest): GroupRequest {
+  if (request.type !== 'group-put' || wire >= WIRE_WITH_RETRIES) return request;
+  return { ...request, whenFull: request.whenFull ?? undefined, retries: undefined, since: undefined };
+}
+
+function featureLackingFor(request: GroupRequest, wire: number): string | null {
+  if (wire < WIRE_WITH_RENEWALS && needsNewOwner(request)) return 'renewals and whenFull';
+  const setsAttempts = request.type === 'group-put' && Object.keys(attemptSettingsOf(request.retries)).length > 0;
+  return wire < WIRE_WITH_RETRIES && setsAttempts ? 'attempts and backoff' : null;
+}
+
+function notUpgraded(node: string, feature: string): HalodError {
+  return new HalodError('not-upgraded', `${node} runs a release without ${feature}; upgrade it`);
 }
 
 /** An older owner ignores the fields that it does not know, which would change the meaning of these requests. */

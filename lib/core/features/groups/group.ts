@@ -8,7 +8,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { gapItem } from '../../../wire/peer/pattern-items.js';
-import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { type PatternMessageOf, WIRE_WITH_RETRIES } from '../../../wire/peer/patterns.js';
 import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import { isLive } from '../../cluster/membership/types.js';
@@ -18,11 +18,12 @@ import { COST, type Work } from '../../runtime/slices.js';
 import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply, type RequestParts } from '../patterns/requests.js';
-import { NO_ATTEMPT } from './calls.js';
+import { retriesOf } from './attempts.js';
+import { NO_ATTEMPT, wireOf } from './calls.js';
 import { deadLetterDataOf } from './dead-letters.js';
 import { DeepChannels } from './deep-channels.js';
 import { GroupLedger, OPEN_TASKS_MAX, type Task } from './ledger.js';
-import { deadLetterChannelOf } from './names.js';
+import { deadLetterChannelOf, withRetryChannel } from './names.js';
 import type { GroupSettings, GroupStorage, SavedGroup, StorageParts } from './storage.js';
 
 /** While no messages come, the ledger is still stored whenever its position has moved this far, so that the position does not expire. */
@@ -49,6 +50,17 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
+/** The settings in an answer to the node `to`. */
+export function settingsFor(
+  parts: GroupParts,
+  to: NodeId,
+  settings: GroupSettings,
+): GroupSettings & Pick<PatternMessageOf<'group-answer'>, 'batch' | 'retries'> {
+  return (wireOf(parts, to) ?? 0) < WIRE_WITH_RETRIES
+    ? settings
+    : { ...settings, batch: null, retries: retriesOf(settings) };
+}
+
 export interface GroupParts extends StorageParts, Pick<RequestParts, 'membership' | 'network'> {
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
@@ -73,6 +85,7 @@ interface Call<Request = PatternMessageOf<'group-next' | 'group-ack'>> {
 export class Group {
   readonly #parts: GroupParts;
   readonly #reads: PatternReads;
+  readonly #name: string;
   readonly #deadLetterChannel: string;
   readonly #storage: GroupStorage;
   #settings: GroupSettings;
@@ -116,10 +129,11 @@ export class Group {
     this.#parts = parts;
     this.#unusedMs = unusedMs;
     this.#reads = reads;
+    this.#name = name;
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = saved.settings;
-    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs, this.#deadLetterChannel);
+    this.#ledger = new GroupLedger(saved.ledger, saved.settings, this.#deadLetterChannel);
     this.#deepChannels = new DeepChannels(parts.patterns, this.#ledger, (result) =>
       result.ok ? this.#schedule() : this.#onReadFailed(result.error),
     );
@@ -194,6 +208,7 @@ export class Group {
    */
   onSettingsWritten(): void {
     this.#settings = this.#storage.read()!.settings;
+    this.#ledger.applySettings(this.#settings, this.#readClock());
     this.#storageVersion = this.#storage.version;
   }
 
@@ -330,7 +345,8 @@ export class Group {
     const status = this.#ledger.statusAt(this.#clusterTime);
     this.#deepChannels.count(status.upTo, (skipped) => {
       if (!skipped.ok) return reply.refuse(skipped.error);
-      reply.send({ type: 'group-answer', ...this.#settings, ...status, open: status.open + skipped.value, items: [] });
+      const settings = settingsFor(this.#parts, reply.to, this.#settings);
+      reply.send({ type: 'group-answer', ...settings, ...status, open: status.open + skipped.value, items: [] });
     });
   }
 
@@ -389,7 +405,8 @@ export class Group {
     const thisRead = { readNumber: ++this.#readsBegun, beganAt: this.#now };
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
-    const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
+    const choice = withRetryChannel(this.#name, this.#settings.choice);
+    const query = { choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
     const cancel = this.#reads.read({ ...query, rereadUpTo: this.#ledger.handedOutUpTo }, (result) => {
       this.#currentRead = null;
       this.#hasBacklog = result.ok && result.value.hasMore;
@@ -416,7 +433,11 @@ export class Group {
     this.#ledger.add(items, end);
     this.#deepChannels.onItems(items);
     this.#lastPageAt = this.#now;
-    if (!wasLoaded && this.#ledger.isLoaded) this.#restartLeases();
+    if (!wasLoaded && this.#ledger.isLoaded) {
+      this.#restartLeases();
+      // the backoff may have been lowered, or the clock set back, since the ledger was saved
+      this.#ledger.applySettings(this.#settings, this.#readClock());
+    }
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
     // Save the position once it is past late entries that only one process knows of. The group's next owner starts at
     // the saved position, and might otherwise get a gap for entries that were not in the group's channels.
@@ -465,7 +486,7 @@ export class Group {
     const { messages, bytes, ageMs } = this.#parts.channels.store.limits.knownOf(this.#deadLetterChannel);
     const limits = `${messages} messages, ${bytes} bytes or ${ageMs / 1_000} s`;
     this.#parts.ports.warn?.(
-      `failed jobs are being moved to ${this.#deadLetterChannel}; unless a group reads that channel, they are dropped beyond its retention of ${limits}`,
+      `failed jobs are being moved to ${this.#deadLetterChannel}, which keeps up to ${limits}; to run them again, use \`halod groups retry ${this.#name}\``,
     );
   }
 }

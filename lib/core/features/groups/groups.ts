@@ -1,13 +1,16 @@
 /** The groups that this node owns. A group is in memory only while it is used, and is read from its storage at the next call. */
 
 import { HalodError } from '../../../base/errors.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { placeAfter } from '../../../wire/position/pattern-position.js';
 import type { LoneStart } from '../../cluster/lone-start.js';
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
 import { Selection } from '../patterns/selection.js';
-import { Group, type GroupParts, NO_STATUS } from './group.js';
+import { attemptSettingsOf } from './attempts.js';
+import { Group, type GroupParts, NO_STATUS, settingsFor } from './group.js';
 import type { GroupHolds } from './holds.js';
 import { mismatchOf } from './names.js';
 import { emptyLedger } from './saved-ledger.js';
@@ -63,7 +66,7 @@ export class Groups {
   }
 
   #put(
-    { group, choice, leaseMs, after, whenFull }: PatternMessageOf<'group-put'>,
+    { group, choice, leaseMs, after: present, whenFull, retries, since }: PatternMessageOf<'group-put'>,
     storage: GroupStorage,
     reply: PatternReply,
   ): void {
@@ -71,11 +74,21 @@ export class Groups {
     const mismatch = existing && mismatchOf(group, existing.settings.choice, choice);
     if (mismatch !== null) return reply.refuse(mismatch);
     const old = existing?.settings ?? { choice, leaseMs: DEFAULT_LEASE_MS };
-    const settings = { ...old, ...(leaseMs > 0 && { leaseMs }), ...(whenFull && { whenFull }) };
+    const settings = {
+      ...old,
+      ...(leaseMs > 0 && { leaseMs }),
+      ...(whenFull && { whenFull }),
+      ...attemptSettingsOf(retries),
+    };
+    // what precedes a deletion was handled or given up, and a read from before the cluster's start would get a gap
+    const earliest = Math.max(since ?? present.stamp, storage.deletedAt, this.#parts.clock.beganAt * STAMPS_PER_MS);
+    const after = earliest < present.stamp ? placeAfter(earliest) : present;
     const running = this.#groups.get(group);
     const isRunning = running?.isCurrent;
     const answer = (isHeld: boolean): void =>
-      isHeld ? reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] }) : reply.refuse();
+      isHeld
+        ? reply.send({ type: 'group-answer', ...settingsFor(this.#parts, reply.to, settings), ...NO_STATUS, items: [] })
+        : reply.refuse();
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger: emptyLedger(after) }), settings }, (result) => {
       if (result.ok) this.#parts.groupHolds.announce(group, answer);

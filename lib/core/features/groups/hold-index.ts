@@ -3,7 +3,7 @@
 import type { GroupBacklog } from '../../log/storage/work/backlog.js';
 import type { BacklogIndex } from '../../log/storage/work/holds.js';
 import { Selection, SelectionIndex } from '../patterns/selection.js';
-import { deadLetterChannelOf } from './names.js';
+import { deadLetterChannelOf, withRetryChannel } from './names.js';
 
 interface Indexed {
   readonly selection: Selection;
@@ -16,7 +16,7 @@ export class HoldIndex implements BacklogIndex {
   readonly #indexed = new Map<GroupBacklog, Indexed>();
 
   add(backlog: GroupBacklog): void {
-    const indexed = { selection: new Selection(backlog.hold.choice), backlog };
+    const indexed = { selection: new Selection(withRetryChannel(backlog.hold.group, backlog.hold.choice)), backlog };
     this.#indexed.set(backlog, indexed);
     this.#index.add(indexed);
   }

@@ -11,10 +11,12 @@ import { comparePlaces, type PatternPlace, parsePlace } from '../../../wire/posi
 import { assert } from '../../runtime/errors.js';
 import { ALL_CHANNELS, bytesOfItem, fieldsOf, isWork, RANKS, slotOfPlace } from '../patterns/items.js';
 import type { PatternPage } from '../patterns/reads.js';
-import { hasPassedThrough } from './dead-letters.js';
+import { type AttemptSettings, isLastTry, waitMsAfter } from './attempts.js';
+import { hasPassedThrough, retriedJsonOf } from './dead-letters.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
-import { RecordsWriter, readRecords } from './open-records.js';
+import { RecordsWriter, readDueTimes, readRecords } from './open-records.js';
 import { acknowledgedUpTo, type ChannelCursor, type SavedLedger, withSkipped } from './saved-ledger.js';
+import type { GroupSettings } from './storage.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 export const OPEN_TASKS_MAX = 4_000;
@@ -28,8 +30,6 @@ const ALONE_FROM_TRIES = 2;
  * suspect at a time.
  */
 const SUSPECT_FROM_TRIES = 3;
-/** The wait after a worker has reported a failure. It doubles with each try. */
-const BACKOFF_MS = 1_000;
 /**
  * A channel with more than `from` tasks can be deferred (deep-channels.ts), and then keeps `tasks` of them in the
  * ledger. At most `channels` channels are deferred at once.
@@ -53,9 +53,11 @@ export interface Task {
 
 export type BatchLease = GroupLease<Task>;
 
-/** The open messages of one channel. */
+/** The open messages of one channel. Its retried dead letters have a second queue, because they are stored elsewhere. */
 interface Queue {
   readonly channel: string;
+  /** For retried dead letters, their original channel. `channel` is then only a key. */
+  readonly origin: string | undefined;
   /** In the order of their places. */
   readonly tasks: Task[];
   /** The number of its tasks that have a lease. */
@@ -78,9 +80,9 @@ export interface Settlement {
   readonly keep?: readonly number[] | undefined;
 }
 
-type Attempts = Pick<Task, 'tries' | 'lease'>;
+type Attempts = Pick<Task, 'tries' | 'lease' | 'dueAt'>;
 
-const UNTRIED = { tries: 0, lease: null } as const;
+const UNTRIED = { tries: 0, lease: null, dueAt: 0 } as const;
 const recordsWriter = new RecordsWriter(1_024);
 
 export class GroupLedger {
@@ -115,20 +117,35 @@ export class GroupLedger {
    */
   readonly #deferred: Map<string, PatternPlace>;
   readonly #deadLetterChannel: string;
+  #settings: AttemptSettings;
 
-  constructor(stored: SavedLedger, leaseMs: number, deadLetterChannel: string) {
+  constructor(stored: SavedLedger, settings: Omit<GroupSettings, 'choice'>, deadLetterChannel: string) {
     const saved = stored.ahead ?? stored;
-    const { upTo, open, leases, setAside } = saved;
+    const { upTo, open, due = '', leases, setAside } = saved;
+    this.#settings = settings;
     this.#deferred = new Map(stored.ahead?.skipped);
     this.#deadLetterChannel = deadLetterChannel;
     this.#handedOutUpTo = upTo;
     this.#deadLetters = setAside;
-    for (const lease of leases.map((each) => GroupLease.fromSaved<Task>(each, leaseMs)))
+    for (const lease of leases.map((each) => GroupLease.fromSaved<Task>(each, settings.leaseMs)))
       this.#leases.set(lease.receipt, lease);
     const byIndex = [null, ...this.#leases.values()];
-    for (const record of readRecords(open)) this.#toFind.push({ ...record, lease: byIndex[record.lease] ?? null });
+    const dueTimes = readDueTimes(due);
+    for (const record of readRecords(open)) {
+      const dueAt: number = record.tries > 0 && record.lease === 0 ? (dueTimes.next().value ?? 0) : 0;
+      this.#toFind.push({ ...record, dueAt, lease: byIndex[record.lease] ?? null });
+    }
     // `via` names the stream that may serve a position. None is named `saved`, so a new one reads the history again, with all its gaps.
     this.#readUpTo = { ...acknowledgedUpTo(saved), via: 'saved' };
+  }
+
+  /** Lower settings also apply to the messages that have already failed. */
+  applySettings(settings: AttemptSettings, time: number): void {
+    this.#settings = settings;
+    for (const task of this.#tasks) {
+      task.dueAt = Math.min(task.dueAt, time + waitMsAfter(task.tries, settings));
+      if (task.lease === null && isLastTry(task.tries, settings)) this.#exhausted.add(task);
+    }
   }
 
   get handedOutUpTo(): PatternPlace {
@@ -171,12 +188,16 @@ export class GroupLedger {
   toSaved(): SavedLedger {
     const leases = [...this.#leases.values()];
     const indexes = new Map(leases.map((lease, i) => [lease, i + 1]));
-    for (const { item, tries, lease } of this.#handedOut())
+    const dueTimes: number[] = [];
+    for (const { item, tries, lease, dueAt } of this.#handedOut()) {
       recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
+      if (tries > 0 && lease === null) dueTimes.push(dueAt);
+    }
     const open = recordsWriter.take();
+    const due = dueTimes.length === 0 ? undefined : recordsWriter.dueTimes(dueTimes);
     const savedLeases = leases.map((lease) => lease.toSaved());
     return withSkipped(
-      { upTo: placeOf(this.#handedOutUpTo), open, leases: savedLeases, setAside: this.#deadLetters },
+      { upTo: placeOf(this.#handedOutUpTo), open, due, leases: savedLeases, setAside: this.#deadLetters },
       this.skipped,
     );
   }
@@ -216,13 +237,16 @@ export class GroupLedger {
     this.#addTask(gapItem(stamp, rank, channel, 'size'), record, { isGone: true });
   }
 
-  #addTask(item: PatternItem, { tries, lease }: Attempts, { isGone = false } = {}): void {
-    const queue = this.#queues.get(item.channel) ?? { channel: item.channel, tasks: [], leased: 0 };
-    if (queue.tasks.length === 0) this.#queues.set(item.channel, queue);
-    const task = { item, queue, tries, dueAt: 0, lease, isGone, isRemoved: false };
+  #addTask(item: PatternItem, { tries, lease, dueAt }: Attempts, { isGone = false } = {}): void {
+    const retried = retriedJsonOf(item);
+    const origin: string | undefined = retried && JSON.parse(retried).channel;
+    const channel = origin === undefined ? item.channel : `${item.channel} ${origin}`;
+    const queue = this.#queues.get(channel) ?? { channel, origin, tasks: [], leased: 0 };
+    if (queue.tasks.length === 0) this.#queues.set(channel, queue);
+    const task = { item, queue, tries, dueAt, lease, isGone, isRemoved: false };
     queue.tasks.push(task);
     if (lease !== null) assign(task, lease);
-    else if (tries >= LIMITS.groupTriesMax) this.#exhausted.add(task);
+    else if (isLastTry(tries, this.#settings)) this.#exhausted.add(task);
     if (isGone) this.#placeholders.add(task);
     this.#tasks.push(task);
     this.#bytes += bytesOfItem(item);
@@ -302,7 +326,7 @@ export class GroupLedger {
       if (task.isGone) this.#placeholders.delete(task);
       if (queue.tasks[0] === task) queue.tasks.shift();
       else queue.tasks.splice(queue.tasks.lastIndexOf(task), 1);
-      if (queue.tasks.length === 0) this.#queues.delete(item.channel);
+      if (queue.tasks.length === 0) this.#queues.delete(queue.channel);
     }
     this.#tasks = this.#tasks.filter(({ isRemoved }) => !isRemoved);
     this.#advanceIfEmpty();
@@ -328,8 +352,8 @@ export class GroupLedger {
 
   /** Makes room by dropping the newer tasks of deep channels, which `refill` adds again. */
   deferDeepChannels(): void {
-    for (const { channel, tasks } of this.#queues.values()) {
-      if (tasks.length <= DEFERRED.from || channel === ALL_CHANNELS) continue;
+    for (const { channel, origin, tasks } of this.#queues.values()) {
+      if (tasks.length <= DEFERRED.from || channel === ALL_CHANNELS || origin !== undefined) continue;
       if (this.#deferred.size >= DEFERRED.channels && !this.#deferred.has(channel)) continue;
       const kept = Math.max(DEFERRED.tasks, 1 + tasks.findLastIndex(({ lease, tries }) => lease !== null || tries > 0));
       if (kept === tasks.length) continue;
@@ -403,7 +427,7 @@ export class GroupLedger {
     const isSuspectLeased = [...this.#suspects].some(({ lease }) => lease !== null);
     const isDue = (task: Task): boolean =>
       task.dueAt <= time &&
-      task.tries < LIMITS.groupTriesMax &&
+      (task.tries === 0 || !this.#exhausted.has(task)) &&
       !(isSuspectLeased && this.#suspects.has(task)) &&
       (firstBeyond === undefined || byPlace(task, firstBeyond) < 0);
     const queues = this.#freeQueues().filter(({ tasks }) => isDue(tasks[0]!));
@@ -445,7 +469,10 @@ export class GroupLedger {
   }
 
   #freeQueues(): Queue[] {
-    const free = [...this.#queues.values()].filter(({ leased }) => leased === 0);
+    const all = [...this.#queues.values()];
+    // the two queues of a channel exclude each other
+    const busy = new Set(all.filter(({ leased }) => leased > 0).map(({ origin, channel }) => origin ?? channel));
+    const free = all.filter(({ origin, channel }) => !busy.has(origin ?? channel));
     // only the slot of a placeholder is known, not its channel, so every channel of that slot counts as leased
     const busySlots = new Set([...this.#placeholders].map(({ item }) => slotOfPlace(item)));
     return busySlots.size === 0 ? free : free.filter(({ tasks }) => !busySlots.has(slotOfPlace(tasks[0]!.item)));
@@ -467,7 +494,7 @@ export class GroupLedger {
       const isKept = earlier !== 'stopped' && (keptIndexes.has(i) || (earlier === 'kept' && !isUndone));
       if (isInOrder && (isKept || isUndone)) unfinished.set(task.queue, isKept ? 'kept' : 'stopped');
       if (isKept) return true;
-      if (failedIndexes.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
+      if (failedIndexes.has(i)) task.dueAt = time + waitMsAfter(++task.tries, this.#settings);
       this.#release(task);
       if (task.isGone || (earlier === undefined && !isUndone)) finished.push(task);
       return false;
@@ -505,7 +532,7 @@ export class GroupLedger {
   #release(task: Task): void {
     task.lease = null;
     task.queue.leased--;
-    if (task.tries >= LIMITS.groupTriesMax) this.#exhausted.add(task);
+    if (isLastTry(task.tries, this.#settings)) this.#exhausted.add(task);
   }
 
   /** The messages that have had their last try. */

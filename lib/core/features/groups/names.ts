@@ -1,15 +1,28 @@
 /** The channels that belong to a group of workers. */
+
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
+import { DEAD_LETTER_PREFIX } from '../../../wire/client/groups.js';
+import { SOURCE_PREFIX } from '../../../wire/names.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 
 export { GROUP_PREFIX } from '../../../wire/client/groups.js';
 
-export const DEAD_LETTER_PREFIX = '#failed:';
+export const RETRY_PREFIX = `${SOURCE_PREFIX}retry:`;
 
 /** Messages that keep failing are published to this channel, which apps can read. */
 export function deadLetterChannelOf(group: string): string {
   return DEAD_LETTER_PREFIX + group;
+}
+
+/** Dead letters wait in this channel to be run again (dead-letter-retry.ts). */
+export function retryChannelOf(group: string): string {
+  return RETRY_PREFIX + group;
+}
+
+/** All that a group reads, given the channels that it was created for. */
+export function withRetryChannel(group: string, choice: ChannelChoice): ChannelChoice {
+  return { ...choice, also: retryChannelOf(group) };
 }
 
 /** @throws HalodError `bad-request` */

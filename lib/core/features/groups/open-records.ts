@@ -3,7 +3,12 @@
  * each batch, and a JSON array would cause a tenth of its owner's allocations.
  *
  *   (stampDelta rank tries lease)*
+ *
+ * The times at which failed messages are due are a second text, in whole seconds, which earlier releases ignore:
+ *
+ *   latest  beforeLatest*
  */
+import { LIMITS } from '../../../base/limits.js';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 
@@ -29,6 +34,17 @@ export class RecordsWriter extends ByteWriter {
     this.#lastStamp = stamp;
   }
 
+  /** Returns the whole text. No record may be waiting for `take`. */
+  dueTimes(times: readonly number[]): string {
+    const seconds = times.map((time) => Math.ceil(time / 1_000));
+    const latest = Math.max(0, ...seconds);
+    this.reserve(8 * (1 + times.length));
+    this.uint(latest);
+    // what is due that long before the latest is due already
+    for (const each of seconds) this.uint(Math.min(latest - each, 1 + LIMITS.groupBackoffMsMax / 1_000));
+    return this.take();
+  }
+
   take(): string {
     const text = this.buffer.toString('base64', 0, this.length);
     this.clear();
@@ -38,6 +54,11 @@ export class RecordsWriter extends ByteWriter {
 }
 
 class RecordsReader extends ByteReader {
+  *dueTimes(): Generator<number> {
+    const latest = this.atEnd ? 0 : this.uint();
+    while (!this.atEnd) yield 1_000 * (latest - this.uint());
+  }
+
   *all(): Generator<SavedRecord> {
     for (let stamp = 0; !this.atEnd; ) {
       stamp += this.uint();
@@ -48,4 +69,8 @@ class RecordsReader extends ByteReader {
 
 export function readRecords(text: string): Iterable<SavedRecord> {
   return new RecordsReader(Buffer.from(text, 'base64')).all();
+}
+
+export function readDueTimes(text: string): Iterator<number> {
+  return new RecordsReader(Buffer.from(text, 'base64')).dueTimes();
 }

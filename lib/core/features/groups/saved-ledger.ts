@@ -16,6 +16,8 @@ export interface SavedLedger {
   readonly upTo: PatternPlace;
   /** See open-records.ts. */
   readonly open: string;
+  /** When the open messages that have failed and have no lease are due, in their order. See open-records.ts. */
+  readonly due?: string | undefined;
   readonly leases: readonly SavedLease[];
   /** The number of dead letters. */
   readonly setAside: number;

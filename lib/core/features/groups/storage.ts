@@ -16,13 +16,14 @@ import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
 import { isShown, type Newest } from '../../log/storage/keys/keys.js';
 import { entryOfValue } from '../../log/storage/keys/values.js';
+import type { AttemptSettings } from './attempts.js';
 import { GROUP_PREFIX } from './names.js';
 import { emptyLedger, type SavedLedger } from './saved-ledger.js';
 
 /** A provisional version is this prefix, which is a stamp from 1970, followed by the real stamp. */
 const PROVISIONAL = versionOf(1, /* log */ '');
 
-export interface GroupSettings {
+export interface GroupSettings extends AttemptSettings {
   readonly choice: ChannelChoice;
   readonly leaseMs: number;
   /** `drop` if it was never set. */
@@ -74,6 +75,12 @@ export class GroupStorage {
   read(): SavedGroup | null {
     const [settings, ledger] = [this.#readKey('settings'), this.#readKey('ledger') ?? this.#ledgerSinceDeletion()];
     return settings === null || ledger === null ? null : { settings, ledger };
+  }
+
+  /** For a group that does not exist: the stamp of its deletion, or 0 if none is remembered. */
+  get deletedAt(): number {
+    const hold = this.#parts.channels.store.holds.byGroup.get(this.#group);
+    return this.#newestOf('settings')?.stamp ?? (hold?.mode === 'deleted' ? hold.version : 0);
   }
 
   /** A provisional ledger also loses against an earlier deletion of its group. The new group then begins at that deletion. */

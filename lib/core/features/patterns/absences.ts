@@ -11,39 +11,19 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { hashText } from '../../cluster/membership/hash.js';
 import type { Member } from '../../cluster/membership/types.js';
-import type { Table } from '../../cluster/table/table.js';
-import type { NoteParts, PatternNotes } from './notes.js';
-import { AWAY, absenceNote, type Repairs } from './repairs.js';
-import { FORGOT } from './rollbacks.js';
+import type { FaultNote } from '../../log/faults/notes.js';
+import type { Repairs } from '../../log/faults/repairs.js';
+import type { SharedNotes } from '../../log/faults/shared-notes.js';
+import type { NoteParts } from './parts.js';
 
-/**
- * The note `failed <node> <hash of witnesses>` is written twice: with a hash of the witnesses' ids, and with one that
- * includes their generations.
- */
-const FAILED = 'failed';
-/**
- * `forgotten <node> <hash of the table and the witnesses' processes>`: a failed node is eventually removed from the list
- * of members, and then gets no more `failed` notes. Owners write this note for each new table instead, so that the node
- * can check on its return whether its witnesses are still there. If it never returns, they stop writing the note when
- * its last `failed` note is dropped.
- */
-const FORGOTTEN = 'forgotten';
-/** Each new table adds a note for each forgotten node, so only this many nodes get one: those that failed last. */
-const FORGOTTEN_MAX = 4;
-/** `passed <node>`: a reader has advanced while the node was absent. */
-const PASSED = 'passed';
-/** Earlier releases write this note instead of `passed`. It means that patterns may have been read up to its stamp. */
-const READ = 'read';
-/** `back <node>`: the node has checked its `failed` and `passed` notes up to this stamp. */
-const BACK = 'back';
-/** Failures within this time count as simultaneous. If they are further apart, the first counts as repaired even without a note. */
-const TOGETHER_MS = 60_000;
+/** From this version on, a returning node adds a gap if it has served alone. */
+const WIRE_WITH_ALONE_CHECK = 5;
 
 const hashOf = (names: readonly string[]): number => hashText(names.join(), 0);
 
 export class Absences {
   readonly #parts: NoteParts;
-  readonly #notes: PatternNotes;
+  readonly #notes: SharedNotes;
   readonly #repairs: Repairs;
   /** Members whose return causes a gap: while they were cut off, they may have stored messages, or have had all copies of a slot. */
   readonly #partitioned = new Set<NodeId>();
@@ -55,6 +35,13 @@ export class Absences {
    * had reconnected, but before it owned slots again.
    */
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
+  /**
+   * In a cluster of two, the process of the silent peer. Only that process knows whether it has served alone or has
+   * merely stalled, so it decides on the gap if it returns.
+   */
+  #silentPeer: string | null = null;
+  /** This process has served without any of its peers up to this stamp; infinity while it still does. */
+  #aloneUpTo = 0;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
   /**
@@ -62,34 +49,33 @@ export class Absences {
    * node's previous process.
    */
   #backBeforeRestart = 0;
-  /** The names of the latest `failed` notes in the journal, without that word. They name the owners before the restart. */
-  #failuresBeforeRestart: readonly string[] = [];
+  /** The latest `failed` notes in the journal. They name the owners before the restart. */
+  #failuresBeforeRestart: readonly FaultNote<'failed'>[] = [];
 
-  constructor(parts: NoteParts, notes: PatternNotes, repairs: Repairs) {
+  constructor(parts: NoteParts) {
     this.#parts = parts;
-    this.#notes = notes;
-    this.#repairs = repairs;
+    this.#notes = parts.notes;
+    this.#repairs = parts.repairs;
   }
 
   /** Call it after the journal has been read. */
   onRestored(): void {
-    this.#backBeforeRestart = this.#notes.stampOf(`${BACK} ${this.#parts.self}`);
-    const failures = this.#notes.ofKind(FAILED);
-    const latest = Math.max(0, ...failures.map(([, stamp]) => stamp));
-    this.#failuresBeforeRestart = failures.flatMap(([name, stamp]) => (stamp === latest ? name : []));
+    this.#backBeforeRestart = this.#notes.stampOf({ kind: 'back', node: this.#parts.self });
+    const latest = this.#notes.latest('failed');
+    this.#failuresBeforeRestart = this.#notes.ofKind('failed').filter(({ stamp }) => stamp === latest);
   }
 
   /** This node is about to close a stamp for a reader. */
   onRead(): void {
     const { copies, store, health } = this.#parts.channels;
-    for (const { id } of this.#unpassed) this.#notes.raise(`${PASSED} ${id}`, this.#notes.takeStamp());
+    for (const { id } of this.#unpassed) this.#notes.raise({ kind: 'passed', node: id });
     this.#unpassed = [];
     const absent = copies.failedMembers;
     if (absent.length === 0) return;
-    this.#checkAbsences({ isRead: true });
+    for (const member of this.#repairs.absent) this.#repairs.noteAway(member);
     this.#rememberStopped();
-    if (absent.length < store.options.copies && !health.mayBeSplitWithRetired) return;
-    // retired members (repairs.ts) do not count towards a partition, but cause a gap if they return after all
+    if (absent.length < copies.requiredHolders) return;
+    // retired members (log/faults/repairs.ts) do not count towards a partition, but cause a gap if they return after all
     let partitioned = absent.filter((id) => this.#repairs.isRetired(id));
     const { awaitedMembers } = health;
     const stopped = this.#stopped;
@@ -99,6 +85,9 @@ export class Absences {
       if (stopped !== null && awaitedMembers.every(isReturning)) stopped.wasReadOnReturn = true;
       else partitioned = absent;
     }
+    const [peer, other] = awaitedMembers;
+    if (other !== undefined || store.options.acks === 1) this.#silentPeer = null;
+    else if (peer !== undefined && !this.#partitioned.has(peer)) this.#silentPeer = this.#processOf(peer);
     for (const id of partitioned) this.#partitioned.add(id);
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
   }
@@ -132,35 +121,28 @@ export class Absences {
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     const notes = this.#notes;
+    const { failedMembers, refusesPublishes } = this.#parts.channels.copies;
+    if (owners.length > 1) this.#aloneUpTo = Math.min(this.#aloneUpTo, stamp);
+    else if (failedMembers.length > 0 && !refusesPublishes) this.#aloneUpTo = Number.POSITIVE_INFINITY;
     if (this.#stopped !== null && owners.includes(this.#stopped.id)) this.#settleStopped();
     this.#rememberStopped();
-    const returned = owners.filter((id) => this.#partitioned.delete(id));
+    // the peer needs the `passed` note to decide, and notes expire during a long absence
+    const decidesItself = (id: NodeId): boolean =>
+      this.#processOf(id) === this.#silentPeer &&
+      notes.stampOf({ kind: 'passed', node: id }) > 0 &&
+      (this.#parts.network.wireOf(id) ?? 0) >= WIRE_WITH_ALONE_CHECK;
+    const returned = owners.filter((id) => this.#partitioned.delete(id) && !decidesItself(id));
     const isGone = ([id, since]: [NodeId, number]): boolean =>
-      this.#parts.membership.get(id) === undefined || notes.stampOf(`${FORGOT} ${id}`) > since;
+      this.#parts.membership.get(id) === undefined || notes.stampOf({ kind: 'forgot', node: id }) > since;
     const gone = [...this.#downInOutage].filter(isGone);
     this.#downInOutage.clear();
-    if (returned.length > 0 || gone.length > 0) notes.addGap();
-    this.#checkAbsences({ isRead: false });
+    notes.addGapIfNeeded({ type: 'new-owners', endsPartition: returned.length > 0, hasLostMember: gone.length > 0 });
+    this.#noteAbsencesWithoutReader();
     const failed = this.#repairs.absent.filter(({ state }) => state === 'failed');
     this.#unpassed = [...failed, ...this.#partitionedJoiners()];
     for (const { id } of this.#unpassed)
-      for (const names of [owners, owners.map((owner) => notes.processOf(owner))])
-        notes.raise(`${FAILED} ${id} ${hashOf(names)}`, stamp);
-    for (const id of this.#forgottenNodes()) notes.raise(this.#forgottenNote(id, this.#parts.placement.table), stamp);
-  }
-
-  /** The latest failed nodes that are no longer members. One that is rejoining may already have sent its entries. */
-  #forgottenNodes(): NodeId[] {
-    const { membership } = this.#parts;
-    const failures = this.#failures()
-      .filter(({ id, stamp }) => membership.get(id) === undefined && stamp > this.#notes.stampOf(`${BACK} ${id}`))
-      .sort((a, b) => b.stamp - a.stamp);
-    return [...new Set(failures.map(({ id }) => id))].slice(0, FORGOTTEN_MAX);
-  }
-
-  #forgottenNote(node: NodeId, { iteration, members }: Table): string {
-    const witnesses = members.filter(({ live }) => live).map(({ id }) => this.#notes.processOf(id));
-    return `${FORGOTTEN} ${node} ${hashOf([iteration, ...witnesses])}`;
+      for (const names of [owners, owners.map((owner) => this.#processOf(owner))])
+        notes.raise({ kind: 'failed', node: id, witnesses: hashOf(names) }, stamp);
   }
 
   /** Joining nodes are in no table, but if enough of them are unreachable together, they may have begun to serve on their own. */
@@ -172,22 +154,13 @@ export class Absences {
     return silent.length < Math.max(2, channels.store.options.acks) ? [] : silent;
   }
 
-  // could the absent nodes hold the only copies of an entry?
-
-  /** Each absence causes at most one gap. */
-  #checkAbsences({ isRead }: { readonly isRead: boolean }): void {
-    const { acks, copies } = this.#parts.channels.store.options;
-    const absent = this.#repairs.absent;
-    for (const member of absent) {
-      const name = absenceNote(AWAY, member);
-      if (this.#notes.stampOf(name) > 0) continue;
-      const together = absent.filter(({ stateSince }) => Math.abs(stateSince - member.stateSince) < TOGETHER_MS);
-      if (together.filter(({ id }) => !this.#repairs.isRepaired(id)).length >= acks) {
-        // no gap is needed yet, because the nodes may return before any reader has passed their entries
-        if (!isRead && together.filter(({ id }) => !this.#repairs.isOutlived(id)).length < copies) continue;
-        this.#notes.addGap();
-      }
-      this.#notes.raise(name, this.#notes.takeStamp());
+  /** While no pattern is read, a gap can wait, because the nodes may return before any reader has passed their entries. */
+  #noteAbsencesWithoutReader(): void {
+    const repairs = this.#repairs;
+    const { copies } = this.#parts.channels.store.options;
+    for (const member of repairs.absent) {
+      const mayLackHolders = repairs.failedWith(member).filter(({ id }) => !repairs.isOutlived(id)).length >= copies;
+      if (mayLackHolders || !repairs.mayHaveOnlyCopies(member)) repairs.noteAway(member);
     }
   }
 
@@ -198,42 +171,34 @@ export class Absences {
    * they might not, because a witness is gone, has lost its closed stamps, or may no longer hold the slots.
    */
   checkOwnReturn(owners: readonly NodeId[]): void {
-    const { self, channels } = this.#parts;
+    const { self } = this.#parts;
     const notes = this.#notes;
     const failedAt = this.#lastFailureOf(self);
-    const passedAt = Math.max(notes.stampOf(`${PASSED} ${self}`), Math.min(failedAt, notes.stampOf(READ)));
-    const checkedUpTo = notes.stampOf(`${BACK} ${self}`);
-    notes.raise(`${BACK} ${self}`, Math.max(failedAt, passedAt));
+    const passedAt = Math.max(
+      notes.stampOf({ kind: 'passed', node: self }),
+      Math.min(failedAt, notes.stampOf({ kind: 'read' })),
+    );
+    const checkedUpTo = notes.stampOf({ kind: 'back', node: self });
+    notes.raise({ kind: 'back', node: self }, Math.max(failedAt, passedAt));
     if (passedAt <= checkedUpTo) return;
     const failedToo = this.#failedAt(failedAt);
     const witnesses = owners.filter((id) => !failedToo.includes(id));
     const isNamedBy = (names: readonly string[]): boolean =>
-      notes.stampOf(`${FAILED} ${self} ${hashOf(names)}`) === failedAt;
-    const haveJournals = isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf(`${FORGOT} ${id}`) < failedAt);
-    const remember = haveJournals || isNamedBy(witnesses.map((id) => notes.processOf(id)));
-    // the returning nodes may push a witness out of the holders of a slot
-    const areHolders = owners.length - witnesses.length < Math.max(2, channels.store.options.copies);
-    if ((!remember || !areHolders) && !this.#hasWitnessesAsForgotten(failedAt)) notes.addGap();
-  }
-
-  /** Whether the last table without this node differs only by this node, and its owners will receive this node's entries. */
-  #hasWitnessesAsForgotten(failedAt: number): boolean {
-    const { self, placement, channels } = this.#parts;
-    const ownNotes = this.#notes.ofKind(FORGOTTEN).filter(([name]) => name.startsWith(`${self} `));
-    const latest = Math.max(0, ...ownNotes.map(([, stamp]) => stamp));
-    if (latest <= failedAt) return false;
-    const before = placement.tableWithoutSelf();
-    if (this.#notes.stampOf(this.#forgottenNote(self, before)) !== latest) return false;
-    // this return changes the layout, so a slot's last owner does not always become a copy
-    return channels.store.slots.every(
-      ({ number, logs }) => logs.length === 0 || placement.table.holdersOf(number).includes(before.ownerOf(number)!),
-    );
+      notes.stampOf({ kind: 'failed', node: self, witnesses: hashOf(names) }) === failedAt;
+    const haveJournals =
+      isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf({ kind: 'forgot', node: id }) < failedAt);
+    notes.addGapIfNeeded({
+      type: 'own-return',
+      hasServedAlone: this.#aloneUpTo > Math.min(failedAt, passedAt),
+      hasWitnesses: haveJournals || isNamedBy(witnesses.map((id) => this.#processOf(id))),
+      returning: owners.length - witnesses.length,
+    });
   }
 
   /** The nodes that were down when the latest `failed` notes were written, and have not returned. */
   get lastFailed(): NodeId[] {
-    const at = Math.max(0, ...this.#failures().map(({ stamp }) => stamp));
-    return this.#failedAt(at).filter((id) => at > this.#notes.stampOf(`${BACK} ${id}`));
+    const at = this.#notes.latest('failed');
+    return this.#failedAt(at).filter((id) => at > this.#notes.stampOf({ kind: 'back', node: id }));
   }
 
   /**
@@ -245,10 +210,12 @@ export class Absences {
     if (this.#lastFailureOf(self) > this.#backBeforeRestart) return [];
     const { table } = placement;
     const hash = hashOf(table.members.map(({ id }) => id).filter((id) => !failed.includes(id)));
-    if (!failed.some((id) => this.#notes.stampOf(`${FAILED} ${id} ${hash}`) > 0)) return [];
+    if (!failed.some((id) => this.#notes.stampOf({ kind: 'failed', node: id, witnesses: hash }) > 0)) return [];
     // That note may be about a table that the previous process never had. Old entries that this node has just copied would
     // then count as late. That risk is worth taking only if a failed node is back, and may have brought real late entries.
-    const hasSameMembers = failed.some((id) => this.#failuresBeforeRestart.includes(`${id} ${hash}`));
+    const hasSameMembers = this.#failuresBeforeRestart.some(
+      ({ node, witnesses }) => failed.includes(node) && witnesses === hash,
+    );
     const { failedMembers } = this.#parts.channels.copies;
     if (!hasSameMembers && failed.every((id) => failedMembers.includes(id))) return [];
     const isInherited = (order: readonly NodeId[]): boolean =>
@@ -256,15 +223,16 @@ export class Absences {
     return [...table.owners.keys()].filter((slot) => isInherited(table.orderOf(slot)));
   }
 
-  #failures(): { readonly id: NodeId; readonly stamp: number }[] {
-    return this.#notes.ofKind(FAILED).map(([name, stamp]) => ({ id: name.split(' ')[0] as NodeId, stamp }));
-  }
-
-  #lastFailureOf(node: NodeId): number {
-    return Math.max(0, ...this.#failures().map(({ id, stamp }) => (id === node ? stamp : 0)));
+  #lastFailureOf(id: NodeId): number {
+    return Math.max(0, ...this.#notes.ofKind('failed').map(({ node, stamp }) => (node === id ? stamp : 0)));
   }
 
   #failedAt(at: number): NodeId[] {
-    return this.#failures().flatMap(({ id, stamp }) => (stamp === at ? id : []));
+    return this.#notes.ofKind('failed').flatMap(({ node, stamp }) => (stamp === at ? node : []));
+  }
+
+  /** Identifies a node's current process. Other releases hash the same text for their `failed` notes. */
+  #processOf(id: NodeId): string {
+    return `${id} ${this.#parts.membership.get(id)?.record.generation}`;
   }
 }

@@ -7,7 +7,7 @@ import type { Channel } from '../../log/storage/channel.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitChannels } from './backlog.js';
 import { isWork } from './items.js';
-import type { NoteParts } from './notes.js';
+import type { NoteParts } from './parts.js';
 import type { PatternReply } from './requests.js';
 import { Selection } from './selection.js';
 

@@ -5,26 +5,21 @@
  */
 
 import type { NodeId } from '../../../wire/ids.js';
-import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { StampedNote } from '../../log/faults/notes.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { Absences } from './absences.js';
 import { LateEntries } from './late-entries.js';
-import { type NoteParts, PatternNotes } from './notes.js';
-import { Repairs } from './repairs.js';
+import type { NoteParts } from './parts.js';
 import type { PatternRequests } from './requests.js';
 import { Rollbacks } from './rollbacks.js';
-import { ZoneOutages } from './zone-outages.js';
 
 export class StampCloser {
-  readonly notes: PatternNotes;
   readonly late: LateEntries;
   readonly rollbacks: Rollbacks;
-  readonly repairs: Repairs;
   readonly #parts: NoteParts;
   readonly #requests: PatternRequests;
   readonly #absences: Absences;
-  readonly #zoneOutages: ZoneOutages;
   readonly #recheck: Timer;
   /** The table or the notes have changed since the last `#check`. */
   #needsCheck = true;
@@ -36,12 +31,9 @@ export class StampCloser {
   constructor(parts: NoteParts, requests: PatternRequests) {
     this.#parts = parts;
     this.#requests = requests;
-    this.notes = new PatternNotes(parts, requests);
-    this.late = new LateEntries(parts, requests, this.notes);
-    this.rollbacks = new Rollbacks(parts, this.notes);
-    this.#zoneOutages = new ZoneOutages(parts, this.notes);
-    this.repairs = new Repairs(parts, this.notes, this.#zoneOutages);
-    this.#absences = new Absences(parts, this.notes, this.repairs);
+    this.late = new LateEntries(parts, requests);
+    this.rollbacks = new Rollbacks(parts);
+    this.#absences = new Absences(parts);
     this.#recheck = parts.timers.create(() => {
       this.#needsCheck = true;
     });
@@ -52,33 +44,24 @@ export class StampCloser {
     const closedUpTo = this.rollbacks.onRestored();
     this.late.adoptNotes();
     this.#absences.onRestored();
-    this.#zoneOutages.onRestored();
     this.#failedBeforeRestart = this.#absences.lastFailed;
     if (this.#failedBeforeRestart.length > 0) this.#parts.channels.store.closed.assumeClosed(closedUpTo);
   }
 
-  onNotes({ notes, isStarting = false }: PatternMessageOf<'pattern-notes'>): void {
-    const merged = this.notes.merge(notes);
-    this.rollbacks.onNewNotes(merged, isStarting);
+  onNotes(merged: readonly StampedNote[], isPeerStarting: boolean): void {
+    this.rollbacks.onNewNotes(merged, isPeerStarting);
     if (merged.length > 0) this.late.adoptNotes();
-    this.repairs.onNotes();
-    this.#zoneOutages.objectIfIncomplete();
     this.#needsCheck = true;
   }
 
-  /** The notes go out at once, so that a new owner has this node's closed stamp before it takes this node's slots over. */
   onTable(): void {
     this.#needsCheck = true;
     this.#hasClosedUnderTable = false;
-    this.repairs.onTable();
-    this.#zoneOutages.onTable();
-    this.notes.sendAgain(this.#requests.owners());
-    this.notes.flush(this.rollbacks.isStarting);
   }
 
   /** Call it in each flush. `isRead` says whether a reader is waiting. Returns whether a stamp may be closed for that reader now. */
   prepare(isRead: boolean, now: number): boolean {
-    if (!isRead && (!this.#needsCheck || this.notes.isEmpty)) return false;
+    if (!isRead && (!this.#needsCheck || this.#parts.channels.store.faults.hasOnlyRepairs)) return false;
     if (!this.#parts.channels.areAllReadable(now)) return false;
     if (this.#needsCheck || !this.#hasClosedUnderTable) this.#check(isRead, now);
     return isRead && this.#hasClosedUnderTable;
@@ -115,9 +98,6 @@ export class StampCloser {
     if (this.rollbacks.isStarting) return void this.#recheck.setAt(now + RETRY_MS);
     this.#absences.checkOwnReturn(owners);
     if (!this.#hasClosedUnderTable) this.#closeFirstStamp(owners, now);
-    // a repair that takes long is checked less and less often
-    const pauseMs = Math.max(2 * RETRY_MS, (now - channels.copies.changedAt) / 100);
-    if (this.repairs.check(owners, now)) this.#recheck.setAt(now + pauseMs);
   }
 
   /**

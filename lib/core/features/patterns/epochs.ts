@@ -12,10 +12,9 @@ import type { NodeId } from '../../../wire/ids.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
 import { WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
 import { horizonOf, type PatternPlace, withEpoch } from '../../../wire/position/pattern-position.js';
-import type { NoteParts, PatternNotes } from './notes.js';
+import type { SharedNotes } from '../../log/faults/shared-notes.js';
+import type { NoteParts } from './parts.js';
 
-/** The note `epoch <stamp>`: an epoch starts at this stamp. */
-const EPOCH = 'epoch';
 /**
  * How long positions include an epoch. This covers a clock that was set for any wrong time zone. It ends well before
  * the epoch's note expires, because the nodes do not all drop the note at the same moment.
@@ -24,13 +23,13 @@ const EPOCH_STAMPS = 18 * 3_600_000 * STAMPS_PER_MS;
 
 export class PositionEpochs {
   readonly #parts: NoteParts;
-  readonly #notes: PatternNotes;
+  readonly #notes: SharedNotes;
   /** Caches each item's copy with the epoch. All readers must get the same object, so that it is encoded only once. */
   readonly #marked = new WeakMap<PatternItem, PatternItem>();
 
-  constructor(parts: NoteParts, notes: PatternNotes) {
+  constructor(parts: NoteParts) {
     this.#parts = parts;
-    this.#notes = notes;
+    this.#notes = parts.notes;
   }
 
   /** Call it just before recording the gap for a rollback. Readers whose positions are before the epoch get that gap. */
@@ -39,7 +38,7 @@ export class PositionEpochs {
     // an earlier release would give out positions without the epoch
     if (owners.some((id) => id !== self && (network.wireOf(id) ?? 0) < WIRE_WITH_LATE_PLACES)) return;
     const stamp = this.#notes.takeStamp();
-    this.#notes.raise(`${EPOCH} ${stamp}`, stamp);
+    this.#notes.raise({ kind: 'epoch', at: stamp }, stamp);
   }
 
   /** Whether the position was issued before a rollback, and lies in the range of stamps that are being reused. */
@@ -67,7 +66,7 @@ export class PositionEpochs {
   }
 
   get #epochs(): number[] {
-    return this.#notes.ofKind(EPOCH).map(([, stamp]) => stamp);
+    return this.#notes.ofKind('epoch').map(({ stamp }) => stamp);
   }
 }
 

@@ -4,7 +4,7 @@
  * later place for them. late-places.ts has an example.
  *
  * Every page is requested from all owners, so this node can also serve the late entries of slots for which it is only a
- * copy. A `placed` note (notes.ts) lets any later owner of the slot serve them too.
+ * copy. A `placed` note lets any later owner of the slot serve them too.
  */
 
 import type { NodeId } from '../../../wire/ids.js';
@@ -12,20 +12,15 @@ import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { type LatePlace, WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import { hashText } from '../../cluster/membership/hash.js';
+import { type FaultNote, nameOf } from '../../log/faults/notes.js';
+import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 import { fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
-import type { NoteParts, PatternNotes } from './notes.js';
+import type { NoteParts } from './parts.js';
 import type { PatternRequests } from './requests.js';
 import type { Selection } from './selection.js';
 
-/**
- * The note `placed <slot> <hash of the channel> <own stamp> <later stamp>` records a later place. The note's stamp says
- * when the entry became known. For a gap, `<own stamp>` is 0.
- */
-const PLACED = 'placed';
-/** `late <node> <generation>`: that process has assigned later places up to this stamp that exist only in its memory. */
-const LATE = 'late';
 /** All owners together write about this many `placed` notes. */
 const NOTES_MAX = 400;
 /** Beyond this number, the oldest become one gap for all channels. */
@@ -51,9 +46,9 @@ export class LateEntries {
   readonly #parts: NoteParts;
   readonly #store: ChannelStore;
   readonly #requests: PatternRequests;
-  readonly #notes: PatternNotes;
+  readonly #notes: SharedNotes;
   #records: LateRecord[] = [];
-  /** The records that have a note, keyed by the note's name without the word `placed`. */
+  /** The records that have a note, keyed by the note's name. */
   readonly #noted = new Map<string, LateRecord>();
   #sharedCount = 0;
   /** The channels that have got a gap since the last read. They need no further gap before `until` (see `SAME_GAP_MS`). */
@@ -64,11 +59,11 @@ export class LateEntries {
    */
   readonly #undecided: { readonly channel: Channel; readonly stamp: number }[] = [];
 
-  constructor(parts: NoteParts, requests: PatternRequests, notes: PatternNotes) {
+  constructor(parts: NoteParts, requests: PatternRequests) {
     this.#parts = parts;
     this.#store = parts.channels.store;
     this.#requests = requests;
-    this.#notes = notes;
+    this.#notes = parts.notes;
   }
 
   /**
@@ -93,10 +88,16 @@ export class LateEntries {
       retry === undefined ? { stamp: knownAt, rank: rank + RANKS.late } : { stamp: entries.stampOf(retry), rank };
     const record = { own, place, knownAt, channel: channel.name };
     if (!this.#canShare(record)) return this.#addPrivate({ ...record, origin: 'private' });
-    const name = `${rank} ${hashOf(channel.name)} ${own?.stamp ?? 0} ${place.stamp}`;
-    this.#noted.set(name, { ...record, origin: 'shared' });
+    const note: FaultNote = {
+      kind: 'placed',
+      slot: rank,
+      channelHash: hashOf(channel.name),
+      ownStamp: own?.stamp ?? 0,
+      laterStamp: place.stamp,
+    };
+    this.#noted.set(nameOf(note), { ...record, origin: 'shared' });
     this.#sharedCount++;
-    this.#notes.raise(`${PLACED} ${name}`, knownAt);
+    this.#notes.raise(note, knownAt);
   }
 
   /**
@@ -105,8 +106,9 @@ export class LateEntries {
    */
   onMerged(closedBy: (id: NodeId) => number): void {
     const { placement } = this.#parts;
-    const { lone, slots, entries, options } = this.#store;
-    if (lone.hasReaders && this.#requests.owners().length > options.copies) this.#notes.addGap();
+    const { lone, slots, entries } = this.#store;
+    const owners = this.#requests.owners().length;
+    this.#notes.addGapIfNeeded({ type: 'merged-cluster', hadReaders: lone.hasReaders, owners });
     const before = placement.tableWithoutSelf();
     let count = 0;
     for (const slot of slots) {
@@ -116,7 +118,7 @@ export class LateEntries {
       for (const channel of logs.length === 0 ? [] : [...slot.channels])
         for (const address of entries.between(channel, 0, closedBy(formerOwner))) {
           if (!logs.some(({ id }) => entries.at(address).isOfLog(id))) continue;
-          if (++count >= RECORDS_MAX) return this.#notes.addGap();
+          if (++count >= RECORDS_MAX) return void this.#notes.addGapIfNeeded({ type: 'too-many-late', upTo: 'now' });
           this.add(channel, address, { isPassed: true });
         }
     }
@@ -132,7 +134,7 @@ export class LateEntries {
 
   #decideLater(channel: Channel, stamp: number): void {
     if (this.#undecided.length < RECORDS_MAX) this.#undecided.push({ channel, stamp });
-    else this.#notes.addGap();
+    else this.#notes.addGapIfNeeded({ type: 'too-many-late', upTo: 'now' });
   }
 
   placeUndecided(): void {
@@ -153,16 +155,19 @@ export class LateEntries {
 
   #addPrivate(record: LateRecord): void {
     this.#records.push(record);
-    this.#notes.raise(`${LATE} ${this.#notes.processOf(this.#parts.self)}`, record.place.stamp);
+    const { id: node, generation } = this.#parts.channels.copies.self;
+    this.#notes.raise({ kind: 'late', node, generation }, record.place.stamp);
     if (this.#records.length < RECORDS_MAX) return;
-    this.#notes.addGap(Math.max(...this.#records.splice(0, RECORDS_MAX / 2).map(({ place }) => place.stamp)));
+    const upTo = Math.max(...this.#records.splice(0, RECORDS_MAX / 2).map(({ place }) => place.stamp));
+    this.#notes.addGapIfNeeded({ type: 'too-many-late', upTo });
   }
 
   /** Call it when notes have come from a peer or from the journal. */
   adoptNotes(): void {
-    for (const [name, knownAt] of this.#notes.ofKind(PLACED)) {
-      if (this.#noted.has(name) || !/^\d+ \d+ \d+ \d+$/.test(name)) continue;
-      const [rank, channel, ownStamp, stamp] = name.split(' ').map(Number) as [number, number, number, number];
+    for (const note of this.#notes.ofKind('placed')) {
+      const name = nameOf(note);
+      if (this.#noted.has(name)) continue;
+      const { slot: rank, channelHash: channel, ownStamp, laterStamp: stamp, stamp: knownAt } = note;
       if (rank >= this.#store.options.slots || ownStamp >= stamp || stamp > knownAt) continue;
       const place = { stamp, rank: stamp === knownAt ? rank + RANKS.late : rank };
       const own = ownStamp === 0 ? null : { stamp: ownStamp, rank };
@@ -172,7 +177,7 @@ export class LateEntries {
 
   /** Whether any node has learned of a late entry after this stamp. */
   hasAnyAfter(after: number): boolean {
-    return [PLACED, LATE].some((kind) => this.#notes.ofKind(kind).some(([, stamp]) => stamp > after));
+    return Math.max(this.#notes.latest('placed'), this.#notes.latest('late')) > after;
   }
 
   /**
@@ -180,19 +185,17 @@ export class LateEntries {
    * gets a gap, but a reader at `upTo` does not.
    */
   hasPrivateBetween(after: number, upTo: number): boolean {
-    return this.#notes.ofKind(LATE).some(([, stamp]) => stamp > after && stamp <= upTo);
+    return this.#notes.ofKind('late').some(({ stamp }) => stamp > after && stamp <= upTo);
   }
 
-  /**
-   * Adds a gap for the private records of any process that is not an owner. Readers would miss them, because only
-   * owners are asked for pages.
-   */
+  /** This node is about to close a stamp for a reader. */
   onRead(): void {
-    const notes = this.#notes;
+    const { membership } = this.#parts;
     this.#newGaps.until = 0;
-    const isOwner = (process: string): boolean => this.#requests.owners().some((id) => notes.processOf(id) === process);
-    for (const [process, upTo] of notes.ofKind(LATE))
-      if (upTo > notes.missedUpTo && !isOwner(process)) notes.addGap(upTo);
+    for (const { node, generation, stamp } of this.#notes.ofKind('late')) {
+      const isOwner = membership.get(node)?.record.generation === generation && this.#requests.owners().includes(node);
+      this.#notes.addGapIfNeeded({ type: 'private-places', upTo: stamp, isOwner });
+    }
   }
 
   /** Returns the items with stamps in (`after`, `upTo`], and the places of all late entries that became known later than `after`. */
@@ -252,7 +255,7 @@ export class LateEntries {
   trimBefore(oldest: number): void {
     this.#records = this.#records.filter(({ knownAt }) => knownAt >= oldest);
     for (const [name, { origin }] of this.#noted) {
-      if (this.#notes.stampOf(`${PLACED} ${name}`) > 0) continue;
+      if (this.#store.faults.encoded.has(name)) continue;
       this.#noted.delete(name);
       if (origin === 'shared') this.#sharedCount--;
     }

@@ -5,10 +5,11 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage } from '../../../wire/peer/patterns.js';
+import type { Note } from '../../../wire/peer/push.js';
 import type { LinkEvent } from '../../runtime/peer-requests.js';
 import { answerQuestion } from './answers.js';
 import { StampCloser } from './closer.js';
-import type { NoteParts } from './notes.js';
+import type { NoteParts } from './parts.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
 import { type PatternReply, PatternRequests } from './requests.js';
@@ -49,8 +50,9 @@ export class Patterns {
     return this.#closer.rollbacks;
   }
 
-  get repairs(): StampCloser['repairs'] {
-    return this.#closer.repairs;
+  /** The log's notes travel in this family of messages, and so are relayed round a broken link too. */
+  sendNotes(to: NodeId, notes: Note[]): void {
+    this.requests.send(to, { type: 'pattern-notes', notes, isStarting: this.#closer.rollbacks.isStarting });
   }
 
   onMessage(from: NodeId, m: PatternMessage): void {
@@ -73,7 +75,8 @@ export class Patterns {
       case 'pattern-list':
         return this.#parts.slices.start(answerQuestion(this.#parts, m, this.requests.replyTo(from, m.req)));
       case 'pattern-notes':
-        return this.#closer.onNotes(m);
+        this.#closer.onNotes(this.#parts.notes.merge(m.notes), m.isStarting ?? false);
+        return this.#parts.repairs.checkSoon();
       case 'pattern-wake':
         return this.reads.onWake(m.stream);
       case 'group-put':
@@ -108,7 +111,6 @@ export class Patterns {
   /** Frames to and from the peer may be lost, or it has failed or left (`gone`). */
   onPeerEvent(peer: NodeId, event: LinkEvent | 'gone'): void {
     const { membership, network } = this.#parts;
-    this.#closer.notes.sendAgain([peer]);
     // A peer that still runs needs its scans, and would not notice that they were dropped. A node that has left serves
     // its readers until its process ends, which closes the link.
     const isRunning = event === 'link-up' || (membership.get(peer)?.state === 'left' && network.linked.has(peer));

@@ -79,7 +79,7 @@ export class PatternRequests {
   }
 
   owners(): NodeId[] {
-    return this.#parts.placement.table.members.filter(({ live }) => live).map(({ id }) => id);
+    return this.#parts.placement.owners();
   }
 
   /** Why no pattern can be read now; null if one can. */

@@ -10,31 +10,14 @@
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { LatePlace } from '../../../wire/peer/patterns.js';
-import type { Note } from '../../../wire/peer/push.js';
+import type { FaultNote, StampedNote } from '../../log/faults/notes.js';
+import { RETURN_WAIT_MS } from '../../log/faults/repairs.js';
+import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import { STAMPS_AHEAD_MS_MAX } from '../../log/storage/closed-stamps.js';
 import { PositionEpochs } from './epochs.js';
 import { RANKS } from './items.js';
-import type { NoteParts, PatternNotes } from './notes.js';
+import type { NoteParts } from './parts.js';
 
-/** `closed <node>`: the last stamp that the node has closed. */
-const CLOSED = 'closed';
-/** `without <node>`: other nodes have closed this stamp without the node. */
-const WITHOUT = 'without';
-/** `forgot <node>`: at this stamp the node has found that its journal lacks stamps which it had closed. */
-export const FORGOT = 'forgot';
-/** `rollback <from>`: a reader gets a gap if its position is after the stamp `<from>` and was issued before the note's own stamp. */
-const ROLLBACK = 'rollback';
-/** A node has read a backup at this stamp. That loses nothing if the other nodes of its cluster have kept running. */
-const RESTORED = 'restored';
-/**
- * `began <stamp>`: nodes have started without knowing of any earlier closed stamp. Each such start has a name of its own,
- * because a later one has a lower stamp if the clock has gone back.
- */
-const BEGAN = 'began';
-/** `foreign <node>`: the node's backup lacks a `began` note of its peers, so they have started empty since it was made. */
-const FOREIGN = 'foreign';
-/** After a restart of all nodes, patterns wait this long for the last ones, which may have closed the latest stamps. */
-const RETURN_WAIT_MS = 5_000;
 const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
 /** How far lost positions are assumed to reach beyond the last stamp on disk, if the clock cannot tell. */
 const LOST_STAMPS = 5_000 * STAMPS_PER_MS;
@@ -42,9 +25,9 @@ const LOST_STAMPS = 5_000 * STAMPS_PER_MS;
 export class Rollbacks {
   readonly epochs: PositionEpochs;
   readonly #parts: NoteParts;
-  readonly #notes: PatternNotes;
-  readonly #ownNote: string;
-  readonly #foreignNote: string;
+  readonly #notes: SharedNotes;
+  readonly #ownNote: FaultNote;
+  readonly #foreignNote: FaultNote;
   /**
    * How far the closed stamp in the journal may lag behind. It is 0 except with `--fsync always`, where writes are
    * expensive and journals lose no records.
@@ -62,12 +45,12 @@ export class Rollbacks {
   #isStarting = true;
   #waitsUntil: number | undefined;
 
-  constructor(parts: NoteParts, notes: PatternNotes) {
+  constructor(parts: NoteParts) {
     this.#parts = parts;
-    this.#notes = notes;
-    this.epochs = new PositionEpochs(parts, notes);
-    this.#ownNote = `${CLOSED} ${parts.self}`;
-    this.#foreignNote = `${FOREIGN} ${parts.self}`;
+    this.#notes = parts.notes;
+    this.epochs = new PositionEpochs(parts);
+    this.#ownNote = { kind: 'closed', node: parts.self };
+    this.#foreignNote = { kind: 'foreign', node: parts.self };
     this.#slack = parts.channels.store.options.fsync === 'always' ? CLOCKS_DIFFER : 0;
     const files = parts.ports.journal?.files ?? [];
     this.#isImported = files[0]?.kind === 'import';
@@ -89,7 +72,7 @@ export class Rollbacks {
   /** Returns the stamp up to which the previous process may have closed stamps; 0 if it closed none. */
   onRestored(): number {
     this.#writtenUpTo = this.#notes.stampOf(this.#ownNote);
-    for (const [, stamp] of this.#notes.ofKind(CLOSED)) this.#raiseFloor(stamp + this.#slack);
+    for (const { stamp } of this.#notes.ofKind('closed')) this.#raiseFloor(stamp + this.#slack);
     this.#raiseFloor(this.#notes.stampOf(this.#foreignNote));
     this.#lastOnDisk = Math.max(this.#lastClosed, this.#parts.channels.store.closed.highestStored);
     // Tell a backup from the data directory of an earlier release. Such a directory has a saved list of members, and no
@@ -97,26 +80,26 @@ export class Rollbacks {
     const isNewDirectory = this.#parts.ports.savedMembership?.read() === null;
     if (this.#isImported && (isNewDirectory || this.#writtenUpTo > 0)) {
       this.#isRestoring = true;
-      this.#notes.raise(RESTORED, this.#notes.takeStamp());
+      this.#notes.raise({ kind: 'restored' });
     }
-    if (this.#isMerging && this.#lastClosed > 0) this.#notes.raise(RESTORED, this.#notes.takeStamp());
+    if (this.#isMerging && this.#lastClosed > 0) this.#notes.raise({ kind: 'restored' });
     return this.#writtenUpTo && this.#writtenUpTo + this.#slack;
   }
 
   get #lastClosed(): number {
-    return Math.max(0, ...this.#notes.ofKind(CLOSED).map(([, stamp]) => stamp));
+    return this.#notes.latest('closed');
   }
 
-  onNewNotes(notes: readonly Note[], isPeerStarting: boolean): void {
+  onNewNotes(notes: readonly StampedNote[], isPeerStarting: boolean): void {
     this.#isStarting &&= isPeerStarting;
-    for (const [name, stamp] of notes) {
-      if (name.startsWith(`${CLOSED} `)) this.#raiseFloor(stamp);
-      if (name === this.#ownNote && stamp > this.#writtenUpTo + this.#slack)
-        this.#notes.raise(`${FORGOT} ${this.#parts.self}`, this.#notes.takeStamp());
+    for (const note of notes) {
+      if (note.kind !== 'closed') continue;
+      this.#raiseFloor(note.stamp);
+      if (note.node === this.#parts.self && note.stamp > this.#writtenUpTo + this.#slack)
+        this.#notes.raise({ kind: 'forgot', node: this.#parts.self });
     }
     // this is journaled with the peers' notes, which a later process could not tell from those of the backup
-    if (this.#isRestoring && notes.some(([name]) => name.startsWith(BEGAN)))
-      this.#notes.raise(this.#foreignNote, this.#notes.takeStamp());
+    if (this.#isRestoring && notes.some(({ kind }) => kind === 'began')) this.#notes.raise(this.#foreignNote);
   }
 
   #raiseFloor(stamp: number): void {
@@ -129,34 +112,29 @@ export class Rollbacks {
     const lastClosed = this.#lastClosed;
     if (lastClosed > 0 && this.#awaitsMembers(owners, now)) return;
     this.#isStarting = false;
-    const restoredAt = this.#notes.stampOf(RESTORED);
+    const restoredAt = this.#notes.stampOf({ kind: 'restored' });
     this.#skipLostStamps(Math.max(lastClosed, restoredAt, this.#lastOnDisk));
     if (restoredAt > lastClosed) this.#noteRestore(owners);
     else if (lastClosed === 0) this.#noteBeginning();
     if (this.#slack > 0 || lastClosed === 0 || restoredAt > lastClosed) return;
     this.epochs.begin(owners);
-    // all readers get a gap anyway, so it is enough to move that gap past the lost positions
-    if (lastClosed < this.#notes.missedUpTo) return this.#notes.addGap();
+    if (this.#notes.addGapIfNeeded({ type: 'restart', lastClosed })) return;
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.closedBy(id));
     // an entry is lost only if all its copies are, so the rollback begins where the journals of `copies` owners have ended
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
-    this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
+    this.#notes.raise({ kind: 'rollback', from: lowest.at(-1) ?? lastClosed });
   }
 
   #noteBeginning(): void {
     const stamp = this.#notes.takeStamp();
-    this.#notes.raise(`${BEGAN} ${stamp}`, stamp);
-    // a name of one word is kept even if there are too many notes
-    this.#notes.raise(BEGAN, stamp);
+    this.#notes.raise({ kind: 'began', at: stamp }, stamp);
+    // a note without fields is kept even if there are too many notes
+    this.#notes.raise({ kind: 'began', at: undefined }, stamp);
   }
 
-  /**
-   * Gives all readers a gap. A group's position is restored together with the history, so positions cannot show who has
-   * lost messages.
-   */
   #noteRestore(owners: readonly NodeId[]): void {
     this.epochs.begin(owners);
-    this.#notes.addGap();
+    this.#notes.addGapIfNeeded({ type: 'restore' });
   }
 
   /**
@@ -168,6 +146,7 @@ export class Rollbacks {
     if (lastKept >= channels.store.stampAt(slices.now) + STAMPS_PER_MS) this.#raiseFloor(lastKept + LOST_STAMPS);
   }
 
+  /** The last nodes to return may have closed the latest stamps. */
   #awaitsMembers(owners: readonly NodeId[], now: number): boolean {
     const { membership, channels } = this.#parts;
     this.#waitsUntil ??= now + RETURN_WAIT_MS;
@@ -179,21 +158,11 @@ export class Rollbacks {
 
   /** The node has closed stamps, and the others have not gone on without it since. */
   #wasOwnerToTheEnd(id: NodeId): boolean {
-    return this.closedBy(id) > this.#notes.stampOf(`${WITHOUT} ${id}`);
+    return this.closedBy(id) > this.#notes.stampOf({ kind: 'without', node: id });
   }
 
   closedBy(id: NodeId): number {
-    return this.#notes.stampOf(`${CLOSED} ${id}`);
-  }
-
-  /**
-   * Readers are past the entries of a merged backup. They get them only as late entries (late-entries.ts), from a node
-   * that served their slot while this one was stopped, and that still holds a copy of it.
-   */
-  #mayMissMergedEntries(): boolean {
-    const { self, channels } = this.#parts;
-    if (!this.#isMerging || this.#notes.missedUpTo >= this.#notes.stampOf(RESTORED)) return false;
-    return this.#wasOwnerToTheEnd(self) || channels.store.options.copies === 1;
+    return this.#notes.stampOf({ kind: 'closed', node: id });
   }
 
   /** This node has closed its first stamp under a table with these owners. */
@@ -203,25 +172,30 @@ export class Rollbacks {
       this.#skipLostStamps(this.#lastOnDisk);
       this.#noteRestore(owners);
       // the other owners must skip the lost stamps too, or a reader could catch up without reaching the gap
-      this.#notes.raise(this.#ownNote, this.#notes.takeStamp());
+      this.#notes.raise(this.#ownNote);
     }
-    if (this.#mayMissMergedEntries()) this.#notes.addGap();
+    if (this.#isMerging)
+      this.#notes.addGapIfNeeded({
+        type: 'merged-backup',
+        restoredAt: this.#notes.stampOf({ kind: 'restored' }),
+        wasTakenOver: !this.#wasOwnerToTheEnd(this.#parts.self),
+      });
     this.#isMerging = false;
     this.#isRestoring = false;
     this.#notes.raise(this.#ownNote, stamp);
     for (const { id } of this.#parts.membership.members())
-      if (!owners.includes(id) && this.closedBy(id) > 0) this.#notes.raise(`${WITHOUT} ${id}`, stamp + CLOCKS_DIFFER);
+      if (!owners.includes(id) && this.closedBy(id) > 0)
+        this.#notes.raise({ kind: 'without', node: id }, stamp + CLOCKS_DIFFER);
   }
 
   /** Call it before a reader learns of a closed stamp. Peers get the note only when a table or a link changes. */
   onClosed(stamp: number): void {
     const { channels } = this.#parts;
     if (this.#notes.stampOf(this.#ownNote) === 0) this.#notes.raise(this.#ownNote, stamp);
-    const notes: Note[] = [[this.#ownNote, stamp]];
-    channels.store.closed.mergeNotes(notes);
+    channels.store.faults.raise(this.#ownNote, stamp);
     if (stamp <= this.#writtenUpTo + this.#slack) return;
     this.#writtenUpTo = stamp;
-    channels.writeNotesNow(new Map(notes));
+    channels.writeNoteNow(this.#ownNote, stamp);
   }
 
   /**
@@ -229,9 +203,9 @@ export class Rollbacks {
    * readers that had passed its beginning get its gap.
    */
   after(after: number): LatePlace[] {
-    return this.#notes.ofKind(ROLLBACK).flatMap(([text, knownAt]) => {
-      if (knownAt <= after || !/^\d+$/.test(text) || Number(text) >= knownAt) return [];
-      return { own: { stamp: Number(text) + 1, rank: 0 }, place: { stamp: knownAt, rank: RANKS.rollback }, knownAt };
+    return this.#notes.ofKind('rollback').flatMap(({ from, stamp: knownAt }) => {
+      if (knownAt <= after || from >= knownAt) return [];
+      return { own: { stamp: from + 1, rank: 0 }, place: { stamp: knownAt, rank: RANKS.rollback }, knownAt };
     });
   }
 }

@@ -13,7 +13,7 @@ import type { Channel } from '../../log/storage/channel.js';
 import { COST, COST_PER_SHARE, type Work } from '../../runtime/slices.js';
 import type { StampCloser } from './closer.js';
 import { FROM_NOW, RANKS } from './items.js';
-import type { NoteParts } from './notes.js';
+import type { NoteParts } from './parts.js';
 import type { PatternReply, PatternRequests } from './requests.js';
 import { PatternScan, type ScanPage } from './scan.js';
 import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
@@ -207,7 +207,6 @@ export class PatternScans {
     const due = this.#waiting.size === 0 ? NO_STREAMS : [...this.#waiting].filter(isDue);
     if (closer.prepare(due.length > 0, now)) this.#answerPulls(due, now);
     else if (due.length > 0) this.#parts.channels.prioritizeAll(now);
-    closer.notes.flush(closer.rollbacks.isStarting);
   }
 
   #answerPulls(streams: readonly Stream[], now: number): void {
@@ -248,7 +247,7 @@ export class PatternScans {
       stream.name === undefined
         ? { supersededPlaces: places.flatMap(({ own, place }) => (place.rank === RANKS.rollback ? [] : own)) }
         : { supersededPlaces: [], late: { closedUpTo, places } };
-    reply.send({ type: 'pattern-page', ...page, ...ofLate, missedUpTo: this.#closer.notes.missedUpTo });
+    reply.send({ type: 'pattern-page', ...page, ...ofLate, missedUpTo: this.#parts.notes.missedUpTo });
   }
 
   #sweep(now: number): void {
@@ -256,7 +255,7 @@ export class PatternScans {
     // a reader before this stamp gets a gap for all channels anyway
     const keptMs = Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs);
     const oldest = Math.min(store.stampAt(now - keptMs), store.holds.oldestStamp);
-    this.#closer.notes.trimBefore(oldest);
+    this.#parts.notes.trimBefore(oldest);
     this.#closer.late.trimBefore(oldest);
     for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);
   }

@@ -45,7 +45,7 @@ export class ChannelPresence {
   readonly #ownMessages = new Deque<PresenceMessage>();
   /** The backlog holds a round of `#sendDue` that has not ended. */
   #isSendingDue = false;
-  #lastBatchAt = 0;
+  #hasStalledSinceBatch = false;
 
   constructor(coreParts: CoreParts) {
     const { self, network, ports, slices, timers } = coreParts;
@@ -65,6 +65,9 @@ export class ChannelPresence {
     timers.every(PRESENCE_TIMES.renewMs, () => renew(COST_PER_SHARE));
     const hasChanges = (): boolean => this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
     timers.every(PRESENCE_TIMES.batchMs, (now) => this.#sendBatch(now), hasChanges);
+    timers.stalls.watch(PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs, () => {
+      this.#hasStalledSinceBatch = true;
+    });
     timers.whenDue(() => (this.#ownMessages.length > 0 ? slices.now : NEVER), handleOwnMessages);
   }
 
@@ -283,10 +286,9 @@ export class ChannelPresence {
   // time
 
   #sendBatch(now: number): void {
-    const wasStalled = now - this.#lastBatchAt >= PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs;
-    this.#lastBatchAt = now;
     // timers run before sockets are read, so after a stall a user's next poll may still be unread
-    if (wasStalled) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
+    if (this.#hasStalledSinceBatch) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
+    this.#hasStalledSinceBatch = false;
     this.#reports.sendChanges();
     if (this.#isSendingDue) return;
     this.#isSendingDue = true;

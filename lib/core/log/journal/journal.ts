@@ -10,7 +10,7 @@ import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
 import { Compaction } from './compaction.js';
 
-/** With less free space, notes (closed-stamps.ts) and holds wait for their next change or a snapshot, so that a node can start on a full disk. */
+/** With less free space, notes (faults/notes.ts) and holds wait for their next change or a snapshot, so that a node can start on a full disk. */
 const NOTES_ROOM_BYTES = 256 * 1024;
 
 export class Journal {

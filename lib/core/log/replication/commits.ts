@@ -226,6 +226,8 @@ export class Delivery {
     const hasReaders = this.#ports.hasReaders(channel.name);
     const hasRemovedUndelivered = this.#retention.removeLongExpired(channel, now);
     if (hasRemovedUndelivered && !channel.isBeingTakenOver) this.addGap(channel, now);
+    // a feed that stayed before the removed entries would get a gap for them from the next owner
+    else if (hasRemovedUndelivered && hasReaders) this.#ports.positionMoved(channel.name, channel.head(), now);
     if (channel.length > SHORT_CHANNEL_ENTRIES && (!hasReaders || channel.isBeingTakenOver))
       this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;

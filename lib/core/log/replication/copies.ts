@@ -22,7 +22,7 @@ const ONE_ZONE_LEFT =
   'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
   'check the nodes in the other zones, and the network between the zones';
 
-type CopiesPorts = Pick<ChannelsPorts, 'members' | 'isRefusing' | 'isReplaced' | 'warn'>;
+type CopiesPorts = Pick<ChannelsPorts, 'members' | 'isRefusing' | 'isReplaced' | 'isGone' | 'warn'>;
 
 export class Copies {
   readonly self: LivePeer;
@@ -113,10 +113,10 @@ export class Copies {
 
   /** Finds the reachable nodes in other zones. Returns true if they have changed, so that commits must be checked again. */
   updateZones(now: number): boolean {
-    const wereRequired = this.otherZones.areRequired;
+    const wereReached = this.otherZones.areReached;
     if (!this.otherZones.update(this.#peers, now)) return false;
     this.#targets.fill(undefined);
-    if (wereRequired && this.otherZones.areLost && !this.#refusesPublishes) this.#ports.warn?.(ONE_ZONE_LEFT);
+    if (wereReached && this.otherZones.areLost && !this.#refusesPublishes) this.#ports.warn?.(ONE_ZONE_LEFT);
     return true;
   }
 
@@ -239,7 +239,12 @@ export class Copies {
 
   /** No other node could take over, not even a failed one that has been removed from the members. */
   get isAlone(): boolean {
-    return this.isMember && !this.hasOtherMembers && this.#missingSince.size === 0;
+    return this.isMember && !this.hasOtherMembers && (this.#missingSince.size === 0 || this.expectedBack.length === 0);
+  }
+
+  /** The nodes of `missingSince`, without those that are gone for good. */
+  get expectedBack(): NodeId[] {
+    return [...this.#missingSince.keys()].filter((id) => !this.#ports.isGone?.(id));
   }
 
   get failedMembers(): NodeId[] {
@@ -284,12 +289,12 @@ export class Copies {
 
   /** The node holds the slot by the table, or by the next one. */
   isHolder(id: NodeId, slot: Slot): boolean {
-    return [this.#table, this.#nextTable].some((table) => table?.holdersOf(slot).includes(id));
+    return [this.#table, this.#nextTable].some((table) => table?.replicasOf(slot).includes(id));
   }
 
   /** This node is no longer a holder of the slot, and the owner has confirmed all entries that this node has. */
   hasHandedOver(slot: SlotState): boolean {
-    if (this.#table === null || this.#table.holdersOf(slot.number).includes(this.self.id)) return false;
+    if (this.#table === null || this.#table.replicasOf(slot.number).includes(this.self.id)) return false;
     const [owner] = this.targetsOf(slot);
     if (owner === undefined) return false;
     return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
@@ -314,7 +319,7 @@ export class Copies {
     const { number } = slot;
     const ids = !this.owns(number)
       ? [this.#table?.ownerOf(number)]
-      : this.#holdersInTwoZones(number).concat(this.#nextTable?.holdersOf(number) ?? []);
+      : this.#holdersInTwoZones(number).concat(this.#nextTable?.replicasOf(number) ?? []);
     const extra = this.#extraCopies.get(slot);
     if (extra !== undefined) for (const { id } of extra.keys()) ids.push(id);
     const others = ids.filter((id, i) => id !== undefined && id !== this.self.id && ids.indexOf(id) === i);
@@ -325,12 +330,14 @@ export class Copies {
     return targets;
   }
 
-  /** The slot's holders, plus the next node in another zone if no reachable holder is in one. */
+  /** The slot's holders and standbys, plus the next node in another zone or deployment if none of them can be reached there. */
   #holdersInTwoZones(slot: Slot): NodeId[] {
-    const holders = this.#table!.holdersOf(slot);
-    const isInOtherZone = (id: NodeId): boolean => this.otherZones.reaches(id);
-    if (!this.otherZones.areRequired || holders.some(isInOtherZone)) return holders;
-    return [...holders, this.#table!.orderOf(slot).find(isInOtherZone)!];
+    const holders = this.#table!.replicasOf(slot);
+    for (const domain of this.otherZones.required) {
+      const isInDomain = (id: NodeId): boolean => this.otherZones.reaches(id, domain);
+      if (!holders.some(isInDomain)) holders.push(this.#table!.orderOf(slot).find(isInDomain)!);
+    }
+    return holders;
   }
 
   /** Gives a node a copy of the slot for a while, even if the table does not name it. */
@@ -391,7 +398,7 @@ export class Copies {
     const { otherZones } = this;
     let first: Peer | null = null;
     for (const peer of targets) {
-      const isCandidate = otherZones.areRequired ? otherZones.reaches(peer.id) : peer.id === forwarder;
+      const isCandidate = otherZones.areRequired ? otherZones.suffices(peer.id) : peer.id === forwarder;
       if (!isCandidate || !peer.isPrompt(now, this.#options.deferMs)) continue;
       if (first === null || peer.id === forwarder) first = peer;
     }
@@ -403,8 +410,9 @@ export class Copies {
     const { slot } = log;
     if (waitedMs < this.#options.hedgeMs || (this.#extraCopies.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax)
       return false;
-    if (this.otherZones.heldUpTo(log) < s) {
-      if (this.#addCopyAmong(({ id }) => this.otherZones.reaches(id), 1, slot, waitedMs, now)) return true;
+    const lacking = this.otherZones.required.find((domain) => log.heldByOneOf(domain) < s);
+    if (lacking !== undefined) {
+      if (this.#addCopyAmong(({ id }) => this.otherZones.reaches(id, lacking), 1, slot, waitedMs, now)) return true;
       // another copy in this zone would not help
       if (log.copiesOf(s) >= this.#requiredHolders) return false;
     }

@@ -8,39 +8,51 @@
 import { LIMITS } from '../../../base/limits.js';
 import { malformed } from '../../../wire/bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { Removed, SeenLog, SummaryPart, Survivor } from '../../../wire/peer/push.js';
+import { RAISABLE_MAX } from '../../../wire/peer/fields.js';
+import {
+  type Removed,
+  type SeenLog,
+  type SummaryPart,
+  type Survivor,
+  WIRE_WITH_PAST_LOGS,
+} from '../../../wire/peer/push.js';
 import { Contradiction } from '../../runtime/errors.js';
 import type { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
 import { SlotSummary, summaryName } from '../storage/keys/slot-summary.js';
+import { lastEntriesOf, lastPastEntry } from '../storage/past-logs.js';
 import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
 
-/** The highest stamp that a peer may send. It leaves room for later entries, whose stamps must still be safe integers. */
-const STAMP_MAX = Number.MAX_SAFE_INTEGER - 2 ** 40;
-
 /** Writes what a copy cannot learn from the channel's entries, because retention has removed them. */
-export function writeRemoved(channel: Channel, pieces: Pieces): void {
+export function writeRemoved(channel: Channel, pieces: Pieces, wire: number): void {
   const { name, slot, parts, producers, removedStamp, removedClearing } = channel;
   const logs = parts
     .filter(({ removedUpTo }) => removedUpTo > 0)
     .map(({ log, removedUpTo }) => [log.id, removedUpTo] as const);
   const removed = [...producers.values()].filter(({ removedSeq }) => removedSeq > 0);
-  if (logs.length === 0 && removed.length === 0) return;
+  const pastLogs = wire >= WIRE_WITH_PAST_LOGS ? lastEntriesOf(channel.pastLogs) : [];
+  if (logs.length + removed.length + pastLogs.length === 0) return;
   const facts = removed.map(({ removedSeq: seq, removedStamp: stamp, ...producer }) => ({ ...producer, seq, stamp }));
   const stamps = { removedStamp, clearedStamp: removedClearing };
-  pieces.addRemoved({ slot: slot.number, channel: name, logs, producers: facts, ...stamps });
+  pieces.addRemoved({ slot: slot.number, channel: name, logs, producers: facts, pastLogs, ...stamps });
 }
 
 export function learnRemoved(store: ChannelStore, removed: Removed, now: number): void {
   const slot = store.slot(removed.slot);
-  if (Math.max(removed.clearedStamp, removed.removedStamp) > STAMP_MAX) malformed('stamp');
+  if (Math.max(removed.clearedStamp, removed.removedStamp) > RAISABLE_MAX) malformed('stamp');
   for (const [id, s] of removed.logs)
     if (slot.findLog(id)?.isOwn && s > slot.seenUpTo(id)!)
       throw new Contradiction(`log ${id} of this process is written by another one`);
+  // a node that knows the slot may have forgotten later entries of the channel, which the sender has missed
+  const pastLogs = isUnseen(slot) ? (removed.pastLogs ?? []) : [];
+  if (removed.logs.length + removed.producers.length + pastLogs.length === 0) return;
   const channel = slot.findChannel(removed.channel) ?? store.addChannel(removed.channel, slot, now);
-  let hasMissed = false;
+  channel.addPastLogs(pastLogs);
+  let hasMissed = pastLogs.length > 0;
   for (const [id, s] of removed.logs) {
+    // nodes forget a log at different times, so a peer may still report what is in the past here
+    if (slot.forgottenLogs.has(id) && s <= lastPastEntry(channel.pastLogs, id)) continue;
     const log = slot.findLog(id) ?? store.addLog(id, slot, null, now);
     const wasForgotten = channel.findPart(log) === undefined && s <= Math.min(log.forgottenUpTo, log.end);
     if (wasForgotten) addForgottenParts(store, channel, slot, now);
@@ -58,6 +70,20 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   // pack idle channels at once, because the sender may have more of them than would fit in memory unpacked
   const isIdle = Math.max(channel.lastStamp, channel.removedStamp) < store.stampAt(now - store.options.idTtlMs);
   if (isIdle && !slot.isServed) store.tryToPack(channel);
+}
+
+/** This node has received none of the slot's logs yet. */
+function isUnseen(slot: SlotState): boolean {
+  return !slot.hasPurged && slot.logs.every(({ end }) => end === 0);
+}
+
+/** This node has missed entries of unknown channels, so the past logs no longer prove that a reader has everything. */
+function clearPastLogs(store: ChannelStore, slot: SlotState): void {
+  for (const channel of slot.activeChannels) channel.clearPastLogs();
+  for (const channel of slot.unpackIdle(Number.POSITIVE_INFINITY)) {
+    channel.clearPastLogs();
+    store.tryToPack(channel);
+  }
 }
 
 /**
@@ -97,6 +123,9 @@ export function learnSummary(
 ): void {
   const slot = store.slot(part.slot);
   const missed = part.logs.filter(({ id, purgedUpTo }) => purgedUpTo > (slot.seenUpTo(id) ?? 0));
+  // while a copy is filled, each sender's summary repeats what the first one has said
+  const isNews = missed.some(({ id, purgedUpTo }) => purgedUpTo > (slot.findLog(id)?.purgedUpTo ?? 0));
+  if (isNews && !isUnseen(slot)) clearPastLogs(store, slot);
   let hasLostValues = false;
   if (missed.length > 0) {
     const summary = new SlotSummary(part, survivors, now);

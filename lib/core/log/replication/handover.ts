@@ -11,6 +11,7 @@ import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Copies } from './copies.js';
 import { NO_REQUEST, type Peer } from './peer.js';
+import type { Refill } from './refill.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers, which ask a peer how much of a log it holds. */
 const REPEAT_INTERVAL_MS = 300;
@@ -51,9 +52,12 @@ function newFetch(end: number): Fetch {
 
 const NOT_COUNTED: Unconfirmed = { slotsLeft: 0, entriesLeft: 0, oldestMs: OLD_ENTRY_MS, countedAt: 0 };
 
+type Refills = Pick<Refill, 'isBusy' | 'progressAt' | 'beginBeforeJoin' | 'hasLastCompleteCopy'>;
+
 export class Handover {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
+  readonly #refill: Refills;
   /** The time in the cluster (clock.ts). */
   readonly #timeAt: (now: number) => number;
   /** Slots that this node will hold once it is alive. */
@@ -64,14 +68,16 @@ export class Handover {
   /** When `prepare` was first called. */
   #beganAt: number | null = null;
   #progressAt = 0;
+  #hasBegunRefill = false;
   readonly #runCount: (budget: number) => void;
   #unconfirmed = NOT_COUNTED;
   #nextOffersAt = 0;
   readonly #slices: Slices;
 
-  constructor(store: ChannelStore, copies: Copies, slices: Slices, timeAt: (now: number) => number) {
+  constructor(store: ChannelStore, copies: Copies, refill: Refills, slices: Slices, timeAt: (now: number) => number) {
     this.#store = store;
     this.#copies = copies;
+    this.#refill = refill;
     this.#timeAt = timeAt;
     this.#slices = slices;
     this.#runCount = slices.backgroundJob(() => this.#countAndOffer());
@@ -81,24 +87,32 @@ export class Handover {
 
   /** Starts to fetch the slots that this node will hold according to `next`. */
   prepare(next: Table, now: number): void {
-    const { copies } = next.parameters;
     const selfIndex = next.members.findIndex(({ id }) => id === this.#copies.self.id);
     const slots: Slot[] = [];
-    for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === selfIndex) slots.push(Math.floor(i / copies));
+    for (const nodes of [next.holders, next.standbys]) {
+      const perSlot = nodes.length / next.parameters.slots;
+      for (let i = 0; i < nodes.length; i++) if (nodes[i] === selfIndex) slots.push(Math.floor(i / perSlot));
+    }
     this.#slots = slots;
     this.#sources = next.members.filter(({ live }, i) => live && i !== selfIndex).map(({ id }) => id);
     this.#fetches.clear();
+    this.#hasBegunRefill = false;
     this.#beganAt ??= now;
     this.fetchMissing(now);
   }
 
   get isPrepared(): boolean {
+    const needsRefill = !this.#hasBegunRefill && this.#store.shortfalls.own.size > 0;
+    return this.#hasFetchedAll && !needsRefill && !this.#refill.isBusy;
+  }
+
+  get #hasFetchedAll(): boolean {
     return this.#beganAt !== null && this.#sources.every((id) => this.#isDone(this.#fetches.get(id)));
   }
 
   /** When entries last arrived that this node has asked for, or that are older than its first request. */
   get progressAt(): number {
-    return this.#progressAt;
+    return Math.max(this.#progressAt, this.#refill.progressAt);
   }
 
   /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
@@ -113,6 +127,9 @@ export class Handover {
       this.#fetches.set(id, fetch);
       this.#advance(peer, fetch);
     }
+    if (this.#hasBegunRefill || !this.#hasFetchedAll) return;
+    this.#hasBegunRefill = true;
+    this.#refill.beginBeforeJoin(this.#slots, now);
   }
 
   /** Another node has answered the request: it sends what this node lacks, and lists what it holds. */
@@ -161,6 +178,28 @@ export class Handover {
     return missing;
   }
 
+  // a deploy
+
+  /** Whether the acknowledged entries of this node's slots have as many copies as a commit needs, and one in each deployment. */
+  hasAllCopies(): boolean {
+    const { table, self, requiredHolders } = this.#copies;
+    const others = table!.deployments.filter((ids) => !ids.has(self.id));
+    const holders = Math.min(requiredHolders, table!.holdersOf(0).length);
+    const isCopied = (log: SlotLog): boolean => {
+      // an earlier owner may have acknowledged any entry of its log
+      const acknowledged = log.isOwn ? log.committed : log.end;
+      return log.heldByAtLeast(holders) >= acknowledged && others.every((ids) => log.heldByOneOf(ids) >= acknowledged);
+    };
+    return this.#store.slots.every(
+      ({ isServed, logs }) => !isServed || logs.every((log) => this.#isEmpty(log) || isCopied(log)),
+    );
+  }
+
+  /** If retention has removed all entries and no keys remain, none has to be confirmed. */
+  #isEmpty(log: SlotLog): boolean {
+    return log.isForgotten || (log.count === 0 && !this.#store.keys.keepsIn(log.slot.number));
+  }
+
   // a node that leaves
 
   /** Returns the latest count of what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it offers them these logs again. */
@@ -183,13 +222,12 @@ export class Handover {
       const peers = holders.map((id) => this.#copies.peer(id));
       const inOtherZones = new Set(holders.filter((id) => zones.get(id) !== zones.get(holders[0]!)));
       let left = 0;
+      const isLastCopy = this.#refill.hasLastCompleteCopy(slot, peers);
       for (const log of slot.logs) {
-        // if retention has removed all entries and no keys remain, none has to be confirmed
-        const isEmpty = log.count === 0 && !this.#store.keys.keepsIn(slot.number);
-        const confirmed = isEmpty || log.isForgotten ? log.end : this.#confirmedUpTo(log, peers, inOtherZones);
-        if (confirmed >= log.end) continue;
-        left += log.end - confirmed;
-        oldestMs = Math.max(oldestMs, this.#ageOf(log.recentAddress(confirmed + 1)));
+        const confirmed = this.#isEmpty(log) ? log.end : this.#confirmedUpTo(log, peers, inOtherZones);
+        if (confirmed >= log.end && !isLastCopy) continue;
+        left += isLastCopy ? log.count : log.end - confirmed;
+        oldestMs = Math.max(oldestMs, isLastCopy ? OLD_ENTRY_MS : this.#ageOf(log.recentAddress(confirmed + 1)));
         if (areOffersDue)
           for (const peer of peers) if (peer.isUp && log.progressOf(peer).match < log.end) peer.queueOffer(log);
       }

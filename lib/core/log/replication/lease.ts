@@ -6,13 +6,12 @@
  */
 
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import type { NodeId } from '../../../wire/ids.js';
 import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { NOT_URGENT, type Timers } from '../../runtime/timers.js';
 import type { Copies } from './copies.js';
 import type { Peer } from './peer.js';
-import { RepeatedStalls } from './repeated-stalls.js';
+import type { Withdrawal } from './withdrawal.js';
 
 /** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
 const RENEWALS_PER_LEASE = 6;
@@ -36,12 +35,7 @@ interface LeasePorts {
   /** This node has withdrawn, or has returned. */
   onWithdrawalChange(isWithdrawn: boolean, now: number): void;
   readonly timers: Timers;
-  /** See slow-disk.ts. */
-  readonly slowDisk: {
-    readonly isWithdrawn: boolean;
-    update(isWithdrawnForStalls: boolean): void;
-    askIfDue(now: number): void;
-  };
+  readonly withdrawal: Pick<Withdrawal, 'reason' | 'steadyAt' | 'update' | 'askIfDue'>;
   readonly idleMs: (() => number) | undefined;
 }
 
@@ -54,11 +48,12 @@ export class Lease {
   /** When the last request was sent that enough peers have answered. Null until `begin`; then it only rises. */
   #confirmedAt: number | null = null;
   #lapsedAt = Number.NEGATIVE_INFINITY;
-  #unconfirmedMs = 0;
+  readonly #runningTime: () => number;
+  /** The `#runningTime` of the first `update` without the lease; null while it is held. */
+  #unconfirmedSince: number | null = null;
   /** After `onMerge`, a peer must confirm the table even if commits need no peer. */
   #isMerging = false;
   #refusesUntil = 0;
-  #ranAt = Number.POSITIVE_INFINITY;
   /** The end of the last stall that was long enough for callers to try another node. */
   #wokeAt = Number.NEGATIVE_INFINITY;
   /**
@@ -68,7 +63,6 @@ export class Lease {
    */
   #socketBacklog = { until: 0, idleMs: 0 };
   readonly #renewal: Timer;
-  readonly #stalls: RepeatedStalls;
   /** When each recent request was sent, by its number. */
   readonly #askedAt = new Map<number, number>();
   /** For each peer, the send time of the last request that it has answered. */
@@ -78,7 +72,11 @@ export class Lease {
     this.#copies = copies;
     this.#leaseMs = leaseMs;
     this.#ports = ports;
-    this.#stalls = new RepeatedStalls(copies, leaseMs / 2);
+    // the node wakes for each renewal, so any longer pause was a stall
+    this.#runningTime = ports.timers.stalls.withoutStalls(leaseMs / RENEWALS_PER_LEASE);
+    ports.timers.stalls.watch(TIMEOUTS.suspectMs, (now) => {
+      this.#wokeAt = now;
+    });
     this.#renewal = ports.timers.after(0, (now) => this.#renew(now));
     // runs whenever a timer wakes the node, because after a stall the lease must lapse before any other timer of the channels acts
     ports.timers.every(0, (now) => this.update(now), NOT_URGENT);
@@ -91,7 +89,7 @@ export class Lease {
 
   /** For how long this node has been trying to regain the lease, not counting its own stalls; 0 while it is held. */
   get unconfirmedMs(): number {
-    return this.#unconfirmedMs;
+    return this.#unconfirmedSince === null ? 0 : this.#runningTime() - this.#unconfirmedSince;
   }
 
   /** Whether the lease was held at the last `update`. */
@@ -101,38 +99,27 @@ export class Lease {
 
   /** Whether this node keeps stalling or has a slow disk, and leaves its slots to the others. Invariant: it has no lease meanwhile. */
   get isWithdrawn(): boolean {
-    return this.#stalls.isWithdrawn || this.isWithdrawnForDisk;
+    return this.#ports.withdrawal.reason !== null;
   }
 
   get isWithdrawnForDisk(): boolean {
-    return this.#ports.slowDisk.isWithdrawn;
-  }
-
-  onSuspectedBy(reporters: readonly NodeId[]): void {
-    this.#stalls.onSuspectedBy(reporters);
+    return this.#ports.withdrawal.reason === 'disk';
   }
 
   /** Brings `isWithdrawn` up to date. After a stall, frames may be read before any timer has called `update`. */
   checkStalls(now: number): void {
-    this.#recordRun(now);
+    this.#ports.timers.stalls.onRunning(now);
     const wasWithdrawn = this.isWithdrawn;
-    this.#stalls.onRunning(now, this.isValid(now));
-    this.#ports.slowDisk.update(this.#stalls.isWithdrawn);
+    this.#ports.withdrawal.update(now, this.isValid(now));
     if (this.isWithdrawn === wasWithdrawn) return;
     if (this.isWithdrawnForDisk && this.isHeld) this.#lapse(now);
     this.#renewal.setAtLatest(now);
     this.#ports.onWithdrawalChange(this.isWithdrawn, now);
   }
 
-  #recordRun(now: number): void {
-    if (now - this.#ranAt >= TIMEOUTS.suspectMs) this.#wokeAt = now;
-    this.#ranAt = now;
-  }
-
   /** Whether a request may have waited until its caller tried another node, which takes less time than losing the lease. */
   followsStall(now: number): boolean {
-    this.#recordRun(now);
-    return now - this.#wokeAt < AFTER_STALL_MS;
+    return now - this.#wokeAt < AFTER_STALL_MS || this.#ports.timers.stalls.pauseMsAt(now) >= TIMEOUTS.suspectMs;
   }
 
   /** How long such a request may have waited. A longer stall loses the lease, and the request is refused anyway. */
@@ -182,12 +169,10 @@ export class Lease {
 
   update(now: number): void {
     this.checkStalls(now);
-    const wasHeld = this.isHeld;
-    if (wasHeld && !this.isValid(now)) this.#lapse(now);
+    if (this.isHeld && !this.isValid(now)) this.#lapse(now);
     if (this.isHeld) return;
     const isNewlyLost = this.#isNewlyLost(now);
-    // this runs at least once per renewal interval, so any longer pause was a stall and does not count
-    if (!wasHeld) this.#unconfirmedMs += Math.min(now - this.#lapsedAt, this.#leaseMs / RENEWALS_PER_LEASE);
+    this.#unconfirmedSince ??= this.#runningTime();
     this.#lapsedAt = now;
     if (!isNewlyLost) return;
     this.#state = 'lost';
@@ -219,11 +204,11 @@ export class Lease {
   #renew(now: number): void {
     this.begin(now);
     this.checkStalls(now);
-    this.#ports.slowDisk.askIfDue(now);
+    this.#ports.withdrawal.askIfDue(now);
     const intervalMs = this.#leaseMs / RENEWALS_PER_LEASE;
     if (this.isWithdrawn) {
       this.#askedAt.clear();
-      return void this.#renewal.setAt(this.#stalls.isWithdrawn ? this.#stalls.steadyAt : now + intervalMs);
+      return void this.#renewal.setAt(this.#ports.withdrawal.steadyAt ?? now + intervalMs);
     }
     this.#renewal.setAt(now + intervalMs);
     const needsPeer = this.#isMerging && [...this.#copies.peers].some(({ isUp }) => isUp);
@@ -265,7 +250,7 @@ export class Lease {
     if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
     this.#state = 'held';
     this.#isMerging = false;
-    this.#unconfirmedMs = 0;
+    this.#unconfirmedSince = null;
     this.#ports.onRegained(now);
   }
 

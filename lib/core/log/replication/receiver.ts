@@ -175,6 +175,8 @@ export class Receiver {
     const entry = this.#entry.readChecked(bytes, at, bytes.length);
     if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
+    // if this node kept it too, the nodes that copy from this one would remove all earlier entries of the channel
+    if (this.#store.holdsInChannel(entry)) return false;
     // values from the journal always count as new, because before format 5 later entries of their log may precede them
     const isNew = peer === null || !this.#store.isRedundantValue(entry);
     if (isNew) this.#store.addKept(entry, now);
@@ -253,8 +255,14 @@ export class Receiver {
         else this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
         return;
       case 'notes':
-        this.#store.closed.mergeNotes(facts.notes);
+        for (const note of facts.notes) this.#store.faults.merge(note);
         return;
+      case 'shortfall': {
+        const { slot, log, s } = facts.shortfall;
+        if (peer !== null && !this.#copies.slotExists(slot)) malformed('no such slot');
+        if (this.#store.lacks({ slot, logId: log, heldUpTo: s })) this.#store.shortfalls.add(facts.shortfall);
+        return;
+      }
       case 'hold':
         return this.#store.holds.merge(facts.hold);
       default:

@@ -9,6 +9,7 @@ import type { NodeId } from '../../../wire/ids.js';
 import { WIRE_WITH_SUMMARY } from '../../../wire/peer/handshake.js';
 import type { Hold } from '../../../wire/peer/holds.js';
 import { splitIfOversized } from '../../../wire/peer/push.js';
+import { type HeldLog, WIRE_WITH_REFILL } from '../../../wire/peer/replication.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
 import type { ReplicaProgress } from '../storage/log.js';
@@ -58,7 +59,7 @@ export function* copyStore(
 ): Generator<Uint8Array> {
   const pieces = new Pieces();
   const ids = { left: idsMax };
-  pieces.addNotes(store.closed.notes);
+  pieces.addNotes(store.faults.encoded);
   // a group's hold must precede its entries, or a restore would trim them; that includes groups that are created meanwhile
   const written = new WeakSet<Hold>();
   let epoch = 0;
@@ -108,6 +109,18 @@ function* copyWholeSlot(
   }
 }
 
+/** What this node knows of the slot beyond a copy that holds this much of its logs, as one record. */
+export function copyAfter(store: ChannelStore, slot: SlotState, held: readonly HeldLog[]): Uint8Array {
+  const [copy, pieces] = [new Peer('' as NodeId), new Pieces()];
+  for (const { logId, heldUpTo } of held) slot.findLog(logId)?.progressOf(copy).onSentUpTo(heldUpTo);
+  // the copy may lack only logs that this node has forgotten, and then `copySlot` would write neither of these
+  copyKept(store, slot, copy, Number.POSITIVE_INFINITY, pieces);
+  if (slot.hasPurged) writeSummary(store, slot, /* followsAllValues */ true, pieces);
+  copySlot(store, slot, copy, Number.POSITIVE_INFINITY, pieces);
+  for (const log of slot.logs) log.removePeers(new Set([copy]));
+  return pieces.takeCopy();
+}
+
 /**
  * Writes what the peer lacks of the slot, but only about `budget` bytes of entries. The facts about removed entries are
  * written whole, so the caller needs `splitIfOversized`. Returns the peer's progress in the logs that were written.
@@ -122,6 +135,11 @@ export function copySlot(
 ): ReadonlySet<ReplicaProgress> {
   const lagging = slot.logsToSend(peer);
   if (lagging.length === 0) return new Set();
+  const shortfall = store.shortfalls.own.get(slot.number);
+  if (shortfall !== undefined && peer.wire >= WIRE_WITH_REFILL) {
+    const next = slot.findLog(shortfall.log)?.progressOf(peer).next ?? 0;
+    if (next <= shortfall.s) pieces.addShortfall(shortfall);
+  }
   const hasAllValues = !store.keys.keepsIn(slot.number) || copyKept(store, slot, peer, budget, pieces);
   if (!hasAllValues) return new Set();
   const { missing, isAll } = findMissing(store, slot, lagging, budget);
@@ -132,7 +150,7 @@ export function copySlot(
   for (const [{ next }, { upto }] of lastRuns) spanned += upto - next + 1;
   const hasHoles = spanned > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
-  if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
+  if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces, peer.wire);
   if (peer.wire >= WIRE_WITH_SUMMARY) {
     const needsSummary = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsSummary);
     if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);

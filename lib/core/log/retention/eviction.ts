@@ -13,6 +13,7 @@ import type { Channel } from '../storage/channel.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { GroupBacklog } from '../storage/work/backlog.js';
 import { neededFrom } from '../storage/work/holds.js';
+import { DeadLetterReserve } from './dead-letter-reserve.js';
 import { EvictionSearch } from './eviction-search.js';
 
 /**
@@ -54,6 +55,7 @@ export class Eviction {
   readonly #store: ChannelStore;
   readonly #ranks: SlotRanks;
   readonly #ports: Ports;
+  readonly #deadLetters: DeadLetterReserve;
   readonly #makeRoom: (budget: number) => void;
   readonly #compact: (budget: number) => void;
   /** By step and user. */
@@ -83,6 +85,7 @@ export class Eviction {
     this.#store = store;
     this.#ranks = ranks;
     this.#ports = ports;
+    this.#deadLetters = new DeadLetterReserve(store);
     this.#makeRoom = ports.slices.job(() => this.#evict({ inBulk: false }));
     this.#compact = ports.slices.job(() => this.#moveTogether());
   }
@@ -105,6 +108,7 @@ export class Eviction {
   evictAbove(factor: number): void {
     if (this.isAbove(factor)) {
       for (const searches of Object.values(this.#searches)) searches.clear();
+      this.#deadLetters.divide();
       // runs all steps at once
       for (const _ of this.#evict({ inBulk: true }));
       // the previous process has already evicted and counted most of these
@@ -117,6 +121,7 @@ export class Eviction {
 
   /** Call it about once a second. */
   sweep(): void {
+    this.#deadLetters.divide();
     // restart the searches, because entries that they skipped may have become removable, or may have moved
     for (const searches of Object.values(this.#searches))
       for (const [user, search] of searches)
@@ -223,7 +228,7 @@ export class Eviction {
   #applies(step: Step, channel: Channel, stamp: number): boolean {
     const { holds } = this.#store;
     const isWork = stamp >= holds.keptFrom(channel);
-    if (step === 'history') return !isWork;
+    if (step === 'history') return !isWork && !this.#deadLetters.spares(channel);
     const isSpared = (backlog: GroupBacklog): boolean =>
       step === 'largest' ? !this.#largest.includes(backlog) : step === 'dropping' && backlog.refuses;
     return isWork && !holds.of(channel).some((one) => one.isKept && stamp >= neededFrom(one, channel) && isSpared(one));
@@ -259,6 +264,7 @@ export class Eviction {
       const applies = this.#applies(step, channel, entries.stampOf(address));
       if (!applies) search.onPassed();
       while (applies && entries.isHeld(address) && store.mayRemoveFirst(channel)) {
+        if (step === 'history' && this.#deadLetters.spares(channel)) break;
         this.#evictFirst(channel);
         yield COST.item;
       }
@@ -275,6 +281,8 @@ export class Eviction {
       const upTo = store.entries.stampAtShare(excess * BULK.share);
       store.entries.visitOlderThan(upTo, (address) => {
         const channel = store.channelAt(address);
+        // the exact eviction that follows trims dead letters to their reserve
+        if (store.holds.ofDeadLetters(channel.name) !== undefined) return;
         const end = Math.min(upTo, store.holds.keptFrom(channel));
         while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < end && this.#isFull)
           this.#evictFirst(channel);
@@ -284,6 +292,10 @@ export class Eviction {
 
   #evictFirst(channel: Channel): void {
     this.#evictedCount++;
+    const { entries, shortfalls } = this.#store;
+    const address = channel.at(0)!;
+    const [log, s, stamp] = [entries.partAt(channel, address).log.id, entries.sOf(address), entries.stampOf(address)];
+    shortfalls.add({ slot: channel.slot.number, log, s, stamp, forgottenStamp: channel.length === 1 ? stamp : 0 });
     this.#store.evictedNames.add(channel.slot.number, channel.name);
     this.#store.removeFirst(channel, 'size', this.#ports.slices.now);
     if (channel.length === 0) this.#store.forgetChannel(channel);

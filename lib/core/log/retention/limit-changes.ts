@@ -15,7 +15,7 @@ import { type KeptLimits, longerOf, type OtherLimits } from '../storage/longest-
 import type { ChannelStore } from '../storage/store.js';
 
 /** Above this share of the memory, the guess for the unknown limits of other members is lowered. The rest is room for new messages. */
-export const FULL_SHARE = 0.95;
+const FULL_SHARE = 0.95;
 
 /**
  * How many messages a lowered limit has removed; for `keyAgeMs`, how many values of keys. `isOfRule` is true if the

@@ -24,6 +24,12 @@ const CHECK_ALL_MS = 60_000;
 const SWEEP_CHANNELS_MIN = 1_000;
 /** If more than this share of the memory is used, empty channels are forgotten early, so that they push out no messages. */
 const NEARLY_FULL_SHARE = 0.9;
+/** An empty channel is remembered for this many times `emptyChannelTtlMs`, so that a long weekend causes no gap. */
+const QUIET_PERIODS = 7;
+/** Once channels take this share of the memory, not counting their entries, empty ones get no further period. */
+const QUIET_SHARE = 1 / 8;
+/** How often forgetting may cause a rewrite of the journal within `emptyChannelTtlMs`. */
+const REWRITES_PER_PERIOD = 24;
 /**
  * The most messages to trim in one turn from a channel that a group has held back. Deleting the group may release a
  * million at once, so work-release.ts trims the rest in slices.
@@ -41,6 +47,9 @@ export class Retention {
   /** How many more channels the sweep has to check. Invariant: nothing is carried over into the next pass. */
   #channelsDue = 0;
   #keepsProducersUntil = 0;
+  /** A channel or log was forgotten, and may still be in the journal. */
+  #hasForgotten = false;
+  #nextRewriteAt = 0;
 
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
@@ -74,6 +83,19 @@ export class Retention {
   sweep(sinceLastMs: number, budget: number): void {
     this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.sizes.channels * sinceLastMs) / CHECK_ALL_MS);
     this.#sweep(budget);
+    this.#forgetInJournal(this.#ports.slices.now);
+  }
+
+  /**
+   * A restart would bring back what was forgotten, and give a gap to readers that have subscribed since. A small journal
+   * may otherwise not be rewritten for months, whereas rewriting a large one costs too much.
+   */
+  #forgetInJournal(now: number): void {
+    const { options, bytes, deletions } = this.#store;
+    if (!this.#hasForgotten || now < this.#nextRewriteAt || bytes > options.journalBytesMin) return;
+    this.#hasForgotten = false;
+    this.#nextRewriteAt = now + options.emptyChannelTtlMs / REWRITES_PER_PERIOD;
+    deletions.markJournalStale();
   }
 
   sweepAll(): void {
@@ -151,11 +173,25 @@ export class Retention {
     const idleMs = now - Math.max(channel.lastEntryAt, store.valuesGoneAt.get(channel) ?? -Infinity);
     // a channel with values stays, so that a reader from before its first value gets a gap, and loads the state again
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
-    if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
+    if (idleMs >= emptyChannelTtlMs && !hasValues) this.#renewOrForget(channel, now);
     else if (idleMs >= CHECK_ALL_MS && this.#isNearlyFull) store.evictChannel(channel);
     // Packing waits for `idTtlMs`, because it discards the channel's object. For that long, the deduplicator needs the
     // object to look up when the channel's history was cleared.
     else if (idleMs >= idTtlMs) store.tryToPack(channel);
+  }
+
+  /** The age comes from the stamp, because `lastEntryAt` starts again on each new node. */
+  #renewOrForget(channel: Channel, now: number): void {
+    const store = this.#store;
+    const { emptyChannelTtlMs, historyBytesPerNode } = store.options;
+    const isRecent = channel.removedStamp > store.stampAt(now) - QUIET_PERIODS * emptyChannelTtlMs * STAMPS_PER_MS;
+    const hasRoom = !this.#isNearlyFull && store.channelBytes < historyBytesPerNode * QUIET_SHARE;
+    if (isRecent && hasRoom) {
+      channel.renew(now);
+      return store.tryToPack(channel);
+    }
+    store.forgetChannel(channel);
+    this.#hasForgotten = true;
   }
 
   get #isNearlyFull(): boolean {
@@ -183,7 +219,7 @@ export class Retention {
     }
   }
 
-  /** Forgets empty logs after a while. Then readers whose position names one may get a needless gap notice. */
+  /** Forgets empty logs after a while. Their channels keep what readers need of them (../storage/past-logs.ts). */
   forgetLogs(slot: SlotState, now: number): void {
     const { emptyChannelTtlMs } = this.#store.options;
     slot.forgetSummaries(now);
@@ -194,9 +230,13 @@ export class Retention {
     // The summary tells the peer which of its entries were removed here (../storage/keys/slot-summary.ts).
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
     const newest = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
-    for (const log of [...slot.logs]) {
-      if (log === slot.own || log === newest || log.count > 0) continue;
-      if (isCrowded || now - log.emptySince >= emptyChannelTtlMs) this.#store.forgetLog(log);
+    const empty = slot.logs.filter((log) => log !== slot.own && log !== newest && log.count === 0);
+    const recent = empty.filter(({ emptySince }) => now - emptySince < emptyChannelTtlMs);
+    for (const log of empty) {
+      // older logs go first, because a new reader that named only an older one would later seem to have missed this one
+      if (!isCrowded && (recent.includes(log) || recent.some(({ id }) => !isNewerLog(id, log.id)))) continue;
+      this.#store.forgetLog(log);
+      this.#hasForgotten = true;
     }
   }
 }

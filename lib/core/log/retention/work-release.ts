@@ -1,6 +1,6 @@
 /**
  * Trims the messages that were kept only for a group, once the group has acknowledged them. Also warns when a group has
- * lost messages.
+ * lost messages or dead letters.
  */
 
 import type { NodeId } from '../../../wire/ids.js';
@@ -34,6 +34,7 @@ export class WorkRelease {
   #delaysRestored = false;
   #failed: readonly NodeId[] = [];
   readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
+  readonly #lastDropWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly dropped: number }>();
 
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
@@ -116,6 +117,7 @@ export class WorkRelease {
       backlog.expireDelays(this.#hasRoom ? 0 : store.addedBytes - shareBytes);
       backlog.countLossesOfGainedSlots();
       this.#warnOfLoss(backlog, slices.now);
+      this.#warnOfDroppedDeadLetters(backlog, slices.now);
     }
     this.#highestStamp = Math.max(store.closed.floor, store.closed.highestStored);
     this.#nextPassAt = slices.now + store.work.channelCount / CHANNELS_PER_MS;
@@ -129,6 +131,16 @@ export class WorkRelease {
         yield COST.check;
       }
     }
+  }
+
+  #warnOfDroppedDeadLetters(backlog: GroupBacklog, now: number): void {
+    const { droppedDeadLetters: dropped, hold } = backlog;
+    const last = this.#lastDropWarnings.get(backlog) ?? { at: Number.NEGATIVE_INFINITY, dropped: 0 };
+    if (dropped === last.dropped || now < last.at + WARNING_INTERVAL_MS) return;
+    this.#lastDropWarnings.set(backlog, { at: now, dropped });
+    this.#ports.warn?.(
+      `${dropped - last.dropped} dead letters of the group ${hold.group} were dropped because of their age or for lack of room; run the others with \`halod groups retry ${hold.group}\``,
+    );
   }
 
   #warnOfLoss(backlog: GroupBacklog, now: number): void {

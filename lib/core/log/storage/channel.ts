@@ -18,6 +18,7 @@ import { NO_USER } from '../../runtime/memory/user-bytes.js';
 import { ChannelPart } from './channel-part.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { KeptLimits } from './longest-limits.js';
+import { finishedLogs, NO_PAST_LOGS, type PastLogs, withPastLogs } from './past-logs.js';
 import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 import type { ChannelGroups } from './work/backlog.js';
@@ -44,7 +45,7 @@ export interface Deletion {
 export interface ChannelRemains
   extends Pick<
     Channel,
-    'lastEntryAt' | 'lastStamp' | 'removedStamp' | 'clearedStamp' | 'removedClearing' | 'soleUser'
+    'lastEntryAt' | 'lastStamp' | 'removedStamp' | 'clearedStamp' | 'removedClearing' | 'soleUser' | 'pastLogs'
   > {
   /** Its last entry was removed because of its age. */
   readonly hasExpired: boolean;
@@ -78,6 +79,7 @@ export class Channel {
   #parts = NO_PARTS;
   /** The last of `#parts`, to which nearly all entries belong. */
   #lastPart: ChannelPart | null = null;
+  #pastLogs = NO_PAST_LOGS;
   #producers = NO_PRODUCERS;
   /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
   #storedAgain = NO_GROUPS;
@@ -119,10 +121,20 @@ export class Channel {
   get remains(): ChannelRemains | null {
     const isDelivered = !this.#isBehind && this.#parts.every(({ last, deliveredUpTo }) => deliveredUpTo === last);
     if (this.length > 0 || this.#producers.size > 0 || (this.slot.isServed && !isDelivered)) return null;
-    const { lastEntryAt, lastStamp, removedStamp, clearedStamp, removedClearing, soleUser } = this;
+    const { lastEntryAt, lastStamp, removedStamp, clearedStamp, removedClearing, soleUser, pastLogs } = this;
     const parts = this.#parts.map(({ log, last }) => [log.id, last] as const);
     const hasExpired = this.#removalReason === 'age';
-    return { lastEntryAt, lastStamp, removedStamp, clearedStamp, removedClearing, soleUser, hasExpired, parts };
+    return {
+      lastEntryAt,
+      lastStamp,
+      removedStamp,
+      clearedStamp,
+      removedClearing,
+      soleUser,
+      hasExpired,
+      pastLogs,
+      parts,
+    };
   }
 
   /** `slot.findLog` returns undefined for a log that was forgotten meanwhile. */
@@ -139,6 +151,9 @@ export class Channel {
     channel.#removedClearing = remains.removedClearing;
     channel.#soleUser = remains.soleUser;
     channel.#removalReason = remains.hasExpired ? 'age' : 'size';
+    channel.#pastLogs = remains.pastLogs;
+    const lastForgotten = remains.parts.findLastIndex(([id]) => slot.findLog(id) === undefined);
+    channel.addPastLogs(remains.parts.slice(0, lastForgotten + 1));
     for (const [id, last] of remains.parts) {
       const log = slot.findLog(id);
       if (log === undefined) continue;
@@ -320,6 +335,11 @@ export class Channel {
     return this.#lastEntryAt;
   }
 
+  /** The channel is remembered as if it had just had an entry. */
+  renew(now: number): void {
+    this.#lastEntryAt = now;
+  }
+
   /** Entries per second. `time` is the cluster's. */
   rateAt(time: number): number {
     return rateAt(time, windowOf(this.#lastStamp / STAMPS_PER_MS), this.#inWindow, this.#inWindowBefore);
@@ -348,9 +368,29 @@ export class Channel {
   }
 
   removePart(log: SlotLog): void {
+    const upToLog = this.#parts.slice(0, this.#parts.findIndex((part) => part.log === log) + 1);
+    this.addPastLogs(upToLog.map((part) => [part.log.id, part.last]));
     this.#parts = this.#parts.filter((part) => part.log !== log);
     this.#lastPart = this.#parts.at(-1) ?? null;
     this.#othersInHeadLog = null;
+  }
+
+  // past logs (past-logs.ts)
+
+  get pastLogs(): PastLogs {
+    return this.#pastLogs;
+  }
+
+  addPastLogs(logs: ChannelRemains['parts']): void {
+    if (logs.length > 0) this.#pastLogs = withPastLogs(this.#pastLogs, logs);
+  }
+
+  clearPastLogs(): void {
+    this.#pastLogs = NO_PAST_LOGS;
+  }
+
+  pastLogsFinishedAt(position: Position): LogId[] {
+    return finishedLogs(this.#pastLogs, position, (id) => this.#parts.some(({ log }) => log.id === id));
   }
 
   // entries

@@ -5,16 +5,12 @@
  * Readers continue from 100, so they would miss it unless it were reported as late.
  */
 
-import { LIMITS } from '../../../base/limits.js';
 import type { Slot } from '../../../wire/ids.js';
-import type { Note } from '../../../wire/peer/push.js';
 
 /** A wrong clock can put stamps into the future, but a stamp more than ten years ahead can only come from a faulty peer. */
 export const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
 
 export class ClosedStamps {
-  /** Notes are named stamps that tell all owners of late or lost entries (features/patterns/notes.ts, journal/damage.ts). */
-  readonly notes = new Map<string, number>();
   readonly #slotCount: number;
   /** Invariant: it never falls, and no closed stamp is higher. */
   #floor = 0;
@@ -88,18 +84,6 @@ export class ClosedStamps {
     this.#earlier = new Float64Array(this.#slotCount);
     for (const slot of owned) this.#earlier[slot] = this.#assumed;
     this.#assumed = 0;
-  }
-
-  /** Returns whether a note was added or raised. */
-  mergeNotes(notes: readonly Note[]): boolean {
-    let hasChanged = false;
-    for (const [name, stamp] of notes) {
-      const hasRoom = this.notes.has(name) || this.notes.size < LIMITS.notesMax;
-      if (!hasRoom || stamp <= (this.notes.get(name) ?? 0)) continue;
-      this.notes.set(name, stamp);
-      hasChanged = true;
-    }
-    return hasChanged;
   }
 
   /** This node has given the slot up, so entries that it receives again do not count as late. */

@@ -32,10 +32,21 @@ interface Store {
 export class LateArrivals {
   readonly #store: Store;
   readonly #ports: Pick<ChannelsPorts, 'onLate'>;
+  #isIgnoring = false;
 
   constructor(store: Store, ports: Pick<ChannelsPorts, 'onLate'>) {
     this.#store = store;
     this.#ports = ports;
+  }
+
+  /** Entries that `receive` adds are not late, because they have arrived before, or were reported as missed. */
+  ignoreDuring(receive: () => void): void {
+    this.#isIgnoring = true;
+    try {
+      receive();
+    } finally {
+      this.#isIgnoring = false;
+    }
   }
 
   /** The closed stamp with which to compare an entry's stamp. It is 0 if no reader of that entry can rely on one. */
@@ -47,7 +58,7 @@ export class LateArrivals {
 
   /** Call it after a received entry has been added to its channel. A late entry is reported, and kept for groups. */
   onReceived(channel: Channel, address: number, stamp: number, now: number): void {
-    if (!this.#isLate(channel, address, stamp)) return;
+    if (this.#isIgnoring || !this.#isLate(channel, address, stamp)) return;
     if (this.#mayPrecedeForgotten(channel, address, now)) return this.#ports.onLate?.(channel, undefined);
     this.#ports.onLate?.(channel, address);
     const store = this.#store;
@@ -61,7 +72,7 @@ export class LateArrivals {
   /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
   onMissed(channel: Channel, stamp: number): void {
     const closed = this.closedFor(channel.name, channel.slot.number, stamp);
-    if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
+    if (closed > 0 && stamp <= closed && !this.#isIgnoring) this.#ports.onLate?.(channel, undefined);
   }
 
   /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */

@@ -6,7 +6,8 @@
 import type { RetentionRule } from '../../../wire/peer/announcement.js';
 import { matches, matchesParts } from '../../../wire/wildcards.js';
 import { assert } from '../../runtime/errors.js';
-import { type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../options.js';
+import { type ChannelRule, type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../options.js';
+import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from './dead-letter-limits.js';
 
 /**
  * While the limits of some members are unknown, this node guesses: it multiplies the known limits by the first factor, and so keeps
@@ -29,7 +30,7 @@ export interface OtherLimits {
 export class LongestLimits {
   readonly #options: ChannelsOptions;
   /** This node's rules, with their patterns already split at the stars. */
-  readonly #ownRules: readonly { readonly parts: readonly string[]; readonly history: HistoryLimits }[];
+  readonly #ownRules: readonly (ChannelRule & { readonly parts: readonly string[] })[];
   #others: OtherLimits = { rules: [], hasUnknown: false };
   /** Invariant: never empty. The first one applies. */
   #factors: readonly number[] = [1];
@@ -39,7 +40,7 @@ export class LongestLimits {
 
   constructor(options: ChannelsOptions) {
     this.#options = options;
-    this.#ownRules = options.rules.map(({ pattern, history }) => ({ parts: pattern.split('*'), history }));
+    this.#ownRules = options.rules.map((rule) => ({ ...rule, parts: rule.pattern.split('*') }));
   }
 
   setOthers(others: OtherLimits): void {
@@ -62,7 +63,8 @@ export class LongestLimits {
   of(channel: string): KeptLimits {
     const known = this.knownOf(channel);
     const { messages, bytes, ageMs } = known;
-    const key = this.#others.rules.length === 0 ? known : `${messages} ${bytes} ${ageMs}`;
+    const isOfOptions = this.#others.rules.length === 0 && !hasDeadLetterLimits(channel);
+    const key = isOfOptions ? known : `${messages} ${bytes} ${ageMs}`;
     let limits = this.#shared.get(key);
     if (limits === undefined) {
       const factor = this.#factors[0]!;
@@ -76,8 +78,11 @@ export class LongestLimits {
 
   /** The longest limits that any member is known to have for the channel, without the guess for unknown ones. */
   knownOf(channel: string): HistoryLimits {
-    let limits = this.#ownRules.find(({ parts }) => matchesParts(parts, channel))?.history ?? this.#options.history;
-    for (const { messages, bytes, ageMs } of this.#rulesOf(channel))
+    const own = this.#ownRules.find(({ parts }) => matchesParts(parts, channel));
+    const others = this.#rulesOf(channel);
+    const keepsDeadLetters = [own, ...others].some((rule) => hasDeadLetterLimits(channel, rule?.pattern));
+    let limits = own?.history ?? this.#options.history;
+    for (const { messages, bytes, ageMs } of keepsDeadLetters ? [...others, DEAD_LETTER_LIMITS] : others)
       limits = {
         messages: Math.max(limits.messages, messages),
         bytes: Math.max(limits.bytes, bytes),
@@ -97,7 +102,7 @@ export class LongestLimits {
     return this.#shortestKeptMs;
   }
 
-  /** How long any channel keeps a message, at most. */
+  /** How long any channel keeps a message, at most, apart from dead letters. */
   get longestAgeMs(): number {
     return this.#others.rules.flat().reduce((ms, { ageMs }) => Math.max(ms, ageMs), longestAgeMs(this.#options));
   }

@@ -1,13 +1,14 @@
 /**
- * An empty channel is remembered for a day, so that a returning reader learns whether it has missed anything. To save
+ * An empty channel is remembered for days, so that a returning reader learns whether it has missed anything. To save
  * memory, the channel is *packed* into a short Latin-1 string with these fields (encoded as in wire/bytes.ts):
  *
- *   lastEntryAt  lastStamp  removedStamp  clearedStamp  removedClearing  hasExpired  soleUser  (log 8  last)*
+ *   lastEntryAt  lastStamp  removedStamp  clearedStamp  removedClearing  hasExpired  soleUser  pastLogs  (log 8  last)*
  */
 
 import { ByteReader, ByteWriter, UINT_BYTES_MAX } from '../../../wire/bytes.js';
 import type { LogId } from '../../../wire/ids.js';
 import type { ChannelRemains } from './channel.js';
+import type { PastLogs } from './past-logs.js';
 
 export type PackedChannel = string & { readonly isPackedChannel: true };
 
@@ -17,7 +18,7 @@ const OVERHEAD_BYTES = 88;
 class RemainsWriter extends ByteWriter {
   pack(remains: ChannelRemains): PackedChannel {
     this.clear();
-    this.reserve((7 + 2 * remains.parts.length) * UINT_BYTES_MAX);
+    this.reserve((8 + 2 * remains.parts.length) * UINT_BYTES_MAX + remains.pastLogs.length);
     this.zigzag(Math.ceil(remains.lastEntryAt));
     this.uint(remains.lastStamp);
     this.uint(remains.removedStamp);
@@ -25,6 +26,7 @@ class RemainsWriter extends ByteWriter {
     this.uint(remains.removedClearing);
     this.uint(Number(remains.hasExpired));
     this.zigzag(remains.soleUser);
+    this.text(remains.pastLogs);
     for (const [log, last] of remains.parts) {
       this.logId(log);
       this.uint(last);
@@ -43,6 +45,7 @@ class RemainsReader extends ByteReader {
       removedClearing: this.uint(),
       hasExpired: this.uint() > 0,
       soleUser: this.zigzag(),
+      pastLogs: this.text(this.buffer.length) as PastLogs,
       parts: [] as [LogId, number][],
     };
     while (!this.atEnd) remains.parts.push([this.logId(), this.uint()]);

@@ -14,6 +14,7 @@ import type { HeldLog } from '../../../wire/peer/replication.js';
 import { assert, Contradiction } from '../../runtime/errors.js';
 import { EvictedNames } from '../../runtime/memory/evicted-names.js';
 import { NO_USER, UserBytes } from '../../runtime/memory/user-bytes.js';
+import { FaultRecord } from '../faults/record.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
 import { ALL_MESSAGES, ASKED_ELSEWHERE, CHANNEL_BYTES, Channel } from './channel.js';
@@ -30,6 +31,7 @@ import { SlotLog, type Writer } from './log.js';
 import { LonePeriod } from './lone-period.js';
 import { type KeptLimits, LongestLimits } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
+import { Shortfalls } from './shortfalls.js';
 import { type SlotPorts, SlotState } from './slot.js';
 import { StampClock } from './stamp-clock.js';
 import { Holds } from './work/holds.js';
@@ -46,15 +48,12 @@ const ID_BYTES = 18;
 const MESSAGES_ON_COPIES = 32;
 /** A user is heavy if the user's messages take more than this share of the memory for history. */
 const HEAVY_USER_SHARE = 1 / 8;
+/** Refills stop at this share of the memory for history, so that they cause no further evictions. */
+const REFILLED_SHARE_MAX = 0.9;
 /** Each of the two filters of `EvictedNames` takes this share of the memory for history, in addition to it. */
 const EVICTED_NAMES_SHARE = 1 / 64;
 /** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
 const EVICTED_KEPT_MS_MIN = 3_600_000;
-/**
- * This note says that a node has evicted channels with entries up to its stamp. It is needed only with groups, whose
- * holds keep a node from evicting strictly oldest first.
- */
-const EVICTED_NOTE = 'evicted';
 
 export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
   isServed(slot: Slot): boolean;
@@ -77,8 +76,10 @@ export class ChannelStore {
   /** The memory that stays when a user's messages are gone: producers, and empty channels to which only that user has written. */
   readonly userOverhead: UserBytes;
   readonly evictedNames: EvictedNames;
+  readonly shortfalls = new Shortfalls();
   /** For each slot, the stamp up to which readers of patterns were promised that no entry will follow. */
   readonly closed: ClosedStamps;
+  readonly faults = new FaultRecord();
   readonly lone = new LonePeriod();
   readonly stamps: StampClock;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
@@ -195,6 +196,11 @@ export class ChannelStore {
     return { channels, entries: this.#entryCount, producers, removed: this.#removedCount, bytes };
   }
 
+  /** The memory of all channels, without their entries and keys. */
+  get channelBytes(): number {
+    return this.#channelBytes;
+  }
+
   /** Does not include packed channels. */
   get channelCount(): number {
     return this.#channelCount;
@@ -211,6 +217,12 @@ export class ChannelStore {
     const ofDeduplicator = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
     const ofChannels = this.#channelBytes + this.keys.bytes;
     return ofEntries + ofDeduplicator + deletions.count * DELETION_BYTES + ofChannels;
+  }
+
+  /** The memory that is free for evicted entries to come back. It is negative on a node that is nearly full. */
+  get roomBytes(): number {
+    if (this.#channelCount > LIMITS.channelsMax * REFILLED_SHARE_MAX) return -1;
+    return this.options.historyBytesPerNode * REFILLED_SHARE_MAX - this.bytes;
   }
 
   /** All memory that history takes, for the metric. */
@@ -382,6 +394,16 @@ export class ChannelStore {
     if (value.isNull || value.isDeletion) return false;
     const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
     return !isKept && (this.findSlot(value.slot)?.hasSeen(value) ?? false);
+  }
+
+  /** Whether an entry that another node has kept is still in its channel here, and will be kept alike when it is removed. */
+  holdsInChannel(kept: EntryReader): boolean {
+    const log = this.log(kept.slot, kept.log);
+    const channel = log && this.findSlot(kept.slot)!.findChannel(kept.channel);
+    const address = channel && this.entries.addressOf(channel, log!, kept.s);
+    if (address === undefined) return false;
+    const { isDuplicate, isErased } = this.entries.at(address);
+    return !isDuplicate && isErased === kept.isErased;
   }
 
   /** The time of the oldest entry or value that has arrived since the last call; infinity if none has. */
@@ -621,7 +643,7 @@ export class ChannelStore {
     this.#removeChannel(channel);
     if (!this.holds.hasGroups) return;
     this.holds.onChannelForgotten(channel);
-    this.closed.mergeNotes([[EVICTED_NOTE, this.#evictedUpTo]]);
+    this.faults.raise({ kind: 'evicted' }, this.#evictedUpTo);
   }
 
   #removeChannel(channel: Channel): void {
@@ -665,13 +687,15 @@ export class ChannelStore {
 
   /**
    * Channels with entries up to this stamp may have been evicted. Other nodes evict oldest first, so whatever they
-   * evicted is older than everything they sent to this node. `EVICTED_NOTE` covers the exceptions.
+   * evicted is older than everything they sent to this node. The note `evicted` covers the exceptions for groups, and
+   * the shortfalls those for slots that came from different nodes.
    */
   get evictedUpTo(): number {
     if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
     let beforeOldest = this.closed.floor;
     for (const { firstStamp } of this.logs()) beforeOldest = Math.min(beforeOldest, firstStamp - 1);
-    return Math.max(this.#evictedUpTo, beforeOldest, this.closed.notes.get(EVICTED_NOTE) ?? 0);
+    const noted = this.faults.stampOf({ kind: 'evicted' });
+    return Math.max(this.#evictedUpTo, beforeOldest, noted, this.shortfalls.forgottenStamp);
   }
 
   /** Like `evictedUpTo`, for the channels that this process has evicted. */
@@ -687,15 +711,29 @@ export class ChannelStore {
 
   /** Removes a slot that other nodes hold, as if this node had never had it. To avoid a long turn, remove its entries in slices first. */
   discardSlot(slot: SlotState, now: number): void {
+    this.#emptySlot(slot, now, { freesIds: false });
+    this.closed.forget(slot.number);
+  }
+
+  /** Empties the slot, and lets `fill` add a fuller copy of it. The entries come back, so they do not count as removed. */
+  replaceSlot(slot: SlotState, now: number, fill: () => void): void {
+    assert(!slot.isServed, 'a slot is not replaced while it has readers');
+    const [removedCount, evictedUpTo] = [this.#removedCount, this.#evictedUpTo];
+    this.#emptySlot(slot, now, { freesIds: true });
+    [this.#removedCount, this.#evictedUpTo] = [removedCount, evictedUpTo];
+    this.lateArrivals.ignoreDuring(fill);
+  }
+
+  #emptySlot(slot: SlotState, now: number, { freesIds }: { readonly freesIds: boolean }): void {
     for (const channel of [...slot.activeChannels, ...slot.unpackIdle(Number.POSITIVE_INFINITY)]) {
-      while (channel.length > 0) this.removeFirst(channel, 'size', now);
+      while (channel.length > 0) this.removeFirst(channel, 'size', now, freesIds);
       this.#removeChannel(channel);
     }
     for (const backlog of this.holds.backlogs) backlog.onSlotDiscarded(slot);
     this.keys.forgetSlot(slot.number);
     this.#logCount -= slot.logs.length;
     slot.reset();
-    this.closed.forget(slot.number);
+    this.shortfalls.remove(slot.number);
     this.deletions.markJournalStale();
   }
 

@@ -10,6 +10,7 @@ import {
   PRODUCERS_PER_PART,
   type Removed,
   type Run,
+  type Shortfall,
   SURVIVORS_PER_PART,
   type SummaryPart,
   type Survivor,
@@ -58,6 +59,10 @@ export class Pieces {
 
   addNotes(notes: ReadonlyMap<string, number>): void {
     if (notes.size > 0) this.#addPart((parts) => parts.notes(notes));
+  }
+
+  addShortfall(shortfall: Shortfall): void {
+    this.#addPart((parts) => parts.shortfall(shortfall));
   }
 
   addHold(hold: Hold): void {

@@ -37,14 +37,16 @@ const SEGMENT_BYTES = 256 * 1024;
 const SEGMENTS_PER_ORDINARY_BUFFER = 4;
 /** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
 const WASTED_BYTES_MIN = 1024 * 1024;
+/** A segment that is closed with more room than this is replaced by a copy without it. */
+const UNUSED_BYTES_MAX = 96 * 1024;
 /** Up to this length, a loop copies an entry faster than `Buffer.copy`, which allocates an object at each call. */
 const SHORT_ENTRY_BYTES = 512;
 /** The size of the sample in `stampAtShare`. */
 const SAMPLED = { segments: 128, stamps: 8_192 } as const;
 
 export interface Segment {
-  readonly buffer: Buffer;
-  readonly view: DataView;
+  buffer: Buffer;
+  view: DataView;
   readonly number: number;
   /** Bytes written. */
   end: number;
@@ -116,7 +118,7 @@ export class Segments {
     if (this.#open.end + bytes > this.#open.buffer.length) {
       const full = this.#open;
       this.#open = this.#addSegment(bytes);
-      if (full.heldBytes === 0) this.#free(full);
+      this.#close(full);
     }
     return this.#open;
   }
@@ -323,7 +325,7 @@ export class Segments {
     const full = this.#openForMoved;
     if (full === null || full.end + length > full.buffer.length) {
       this.#openForMoved = this.#addSegment(length);
-      if (full?.heldBytes === 0) this.#free(full);
+      if (full !== null) this.#close(full);
     }
     const segment = this.#openForMoved!;
     from.copy(segment.buffer, segment.end, start, start + length);
@@ -334,13 +336,24 @@ export class Segments {
     const number = this.#firstNumber + this.#segments.length;
     const usual = Math.min(SEGMENT_BYTES, SEGMENT_BYTES_INITIAL * 2 ** (number - FIRST_NUMBER));
     const size = Math.max(usual, bytes);
-    const isOrdinary = number % SEGMENTS_PER_ORDINARY_BUFFER === 0;
+    const isOrdinary = size > SEGMENT_BYTES || number % SEGMENTS_PER_ORDINARY_BUFFER === 0;
     const buffer = isOrdinary ? Buffer.allocUnsafeSlow(size) : Buffer.from(new SharedArrayBuffer(size));
     const view = dataViewOf(buffer);
     const segment = { buffer, view, number, end: 0, heldBytes: 0, oldestStamp: Number.POSITIVE_INFINITY, order: null };
     this.#segments.push(segment);
     this.#bytes += segment.buffer.length;
     return segment;
+  }
+
+  /** No more entries will be added. Without the copy, a short entry between two large ones would occupy a whole segment. */
+  #close(segment: Segment): void {
+    if (segment.heldBytes === 0) return this.#free(segment);
+    const { buffer, end } = segment;
+    if (buffer.length - end <= UNUSED_BYTES_MAX) return;
+    segment.buffer = Buffer.allocUnsafeSlow(end);
+    segment.view = dataViewOf(segment.buffer);
+    buffer.copy(segment.buffer);
+    this.#bytes -= buffer.length - end;
   }
 
   #free(segment: Segment): void {

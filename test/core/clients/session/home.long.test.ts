@@ -6,7 +6,7 @@ import { CLIENT_LIMITS } from '../../../../lib/client/core/limits.js';
 import { MOVE_TIMES } from '../../../../lib/core/clients/session/session-moves.js';
 import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
 import { CHANNELS_DEFAULTS } from '../../../../lib/core/log/options.js';
-import { ScriptedClient } from '../../../client/script.js';
+import { ScriptedClient } from '../../../client/core/script.js';
 import { ClientProgram } from '../../../sim/delivery/client-program.js';
 import { DeliveryNodeProgram } from '../../../sim/delivery/node-program.js';
 import { LAN } from '../../../sim/network-options.js';

@@ -42,7 +42,7 @@ export class TestIdentity {
   }
 }
 
-/** The id that belongs to a public key, as in lib/node/identity.ts. */
+/** The id that belongs to a public key, as in lib/node/peers/identity.ts. */
 export function idOf(key: Uint8Array): NodeId {
   const digits = 'abcdefghijklmnopqrstuvwxyz234567';
   let bits = 0n;

@@ -1,4 +1,4 @@
-/** Prints the lines of GOLDEN in golden.test.ts for the current algorithm. */
+/** Prints the lines of GOLDEN in golden.medium.test.ts for the current algorithm. */
 import { CASES, fingerprint } from './golden.js';
 
 for (const golden of CASES) {

@@ -1,4 +1,4 @@
-/** A true single node cannot tell that it is not a restarted first node (first-node.test.ts). Its groups must not suffer. */
+/** A true single node cannot tell that it is not a restarted first node (first-node.medium.test.ts). Its groups must not suffer. */
 import test from 'ava';
 import { LONE_WITH_DISK_MS } from '../../../../lib/core/log/storage/lone-period.js';
 import { GROUP_PREFIX } from '../../../../lib/wire/client/groups.js';

@@ -12,7 +12,7 @@ import { ZONE_SCENARIOS } from './zones.js';
 
 /**
  * Some cases are tested elsewhere, because here each host has its own key and all run the same program: two processes with one
- * identity (test/node/cluster.test.ts), nodes with different protocol versions (test/node/links/handshake.test.ts), and unknown
+ * identity (test/node/peers/cluster.medium.test.ts), nodes with different protocol versions (test/node/peers/links/handshake.test.ts), and unknown
  * fields and types from clients (test/wire/client/codecs.test.ts). The torture test with real processes covers everything that
  * needs real disks, sockets or bandwidth.
  */

@@ -62,6 +62,7 @@ export class GroupBacklog {
   /** Each ends on its own, or a series of failures would keep everything since the first. */
   #delays: Delay[] = [];
   #lost = 0;
+  #droppedDeadLetters = 0;
   /**
    * The needed messages that this node has removed from slots for which it is a copy. The owner may still have them, so
    * they count as lost only if this node takes the slot over.
@@ -150,6 +151,15 @@ export class GroupBacklog {
     if (slot.isServed) return void this.#lost++;
     const { count = 0, upTo = 0 } = this.#lostOnCopy.get(slot) ?? {};
     this.#lostOnCopy.set(slot, { count: count + 1, upTo: Math.max(upTo, stamp) });
+  }
+
+  /** The group's dead letters that this process has removed while it served their channel. */
+  get droppedDeadLetters(): number {
+    return this.#droppedDeadLetters;
+  }
+
+  onDeadLetterDropped(): void {
+    this.#droppedDeadLetters++;
   }
 
   countLossesOfGainedSlots(): void {

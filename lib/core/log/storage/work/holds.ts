@@ -5,6 +5,7 @@
  * docs/design/waiting-work.md.
  */
 
+import { DEAD_LETTER_PREFIX } from '../../../../wire/client/groups.js';
 import type { Slot } from '../../../../wire/ids.js';
 import type { Hold } from '../../../../wire/peer/holds.js';
 import type { ChannelChoice } from '../../../../wire/peer/patterns.js';
@@ -115,6 +116,12 @@ export class Holds {
   /** The backlogs of the groups that read the channel. */
   find(channel: string): readonly GroupBacklog[] {
     return this.#index?.find(channel) ?? [];
+  }
+
+  /** The backlog of the group whose dead-letter channel this is. */
+  ofDeadLetters(channel: string): GroupBacklog | undefined {
+    if (!channel.startsWith(DEAD_LETTER_PREFIX)) return undefined;
+    return this.#backlogs.get(channel.slice(DEAD_LETTER_PREFIX.length));
   }
 
   /** Like `find`, but the channel caches the result. */

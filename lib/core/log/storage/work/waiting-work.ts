@@ -76,11 +76,14 @@ export class WaitingWork {
   /** Call it before the channel's first entry is removed. */
   onRemoving(channel: Channel, entry: EntryReader): void {
     const { stamp, length } = entry;
+    const isMessage = !entry.isDeletion && !entry.isErased && !entry.isDuplicate;
+    if (isMessage && channel.slot.isServed && stamp >= channel.clearedStamp)
+      this.#holds.ofDeadLetters(channel.name)?.onDeadLetterDropped();
     let isWork = false;
     for (const backlog of this.#holds.of(channel)) {
       if (stamp < neededFrom(backlog, channel)) continue;
       isWork = true;
-      if (!entry.isDeletion && !entry.isErased && !entry.isDuplicate) backlog.onLost(channel.slot, stamp);
+      if (isMessage) backlog.onLost(channel.slot, stamp);
     }
     if (!isWork) return;
     const isLast = channel.length === 1;

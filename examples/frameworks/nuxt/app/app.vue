@@ -1,0 +1,7 @@
+<script setup>
+import { HalodProvider } from 'halod/vue';
+</script>
+
+<template>
+  <HalodProvider><NewsList /></HalodProvider>
+</template>

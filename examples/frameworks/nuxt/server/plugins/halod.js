@@ -1,0 +1,1 @@
+export default defineNitroPlugin((nitro) => nitro.hooks.hook('close', async () => (await halod).close()));

@@ -1,0 +1,1 @@
+export default defineEventHandler(async (event) => (await halod).publish('news', await readBody(event)));

@@ -1,0 +1,58 @@
+"""Checks of what the app passes."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable, Sequence
+
+from ._errors import HalodError
+
+# The further keyword arguments of each call that a node understands.
+PUBLISH_FIELDS = {"ageMs", "as", "encoding", "end", "ifAbsent", "keep", "key", "publisher", "replaces", "seq", "while"}
+_COMMON_PARAMETERS = {"age", "from", "relay", "token", "user"}
+HISTORY_PARAMETERS = {"after", "before", "last", "limit", *_COMMON_PARAMETERS}
+SUBSCRIBE_PARAMETERS = {"moves", "presence", *_COMMON_PARAMETERS}
+
+
+def warn_of_unknown(method: str, keywords: Iterable[str], known: set[str]) -> None:
+    """It only warns, because earlier releases accepted any keyword, and a newer node may know more of them."""
+    for name in sorted(set(keywords) - known):
+        text = f"{method}() got an unknown keyword argument {name!r}"
+        if name.rstrip("_") in known:
+            text += f"; write **{{{name.rstrip('_')!r}: ...}}"
+        elif (method, name) == ("publish", "timeout"):
+            text += "; use patience"
+        warnings.warn(text, stacklevel=3)
+
+
+def warn_of_patterns(channels: object) -> None:
+    """It only warns, because a channel may have a * in its name."""
+    for name in channels if isinstance(channels, (list, tuple)) else ():
+        if "*" in str(name):
+            warnings.warn(f"{name!r} is read as the name of one channel; for a pattern use consume(match={name!r})", stacklevel=3)
+
+
+def check_separate(name: str, arguments: Iterable[object]) -> None:
+    if any(isinstance(argument, (list, tuple, set)) for argument in arguments):
+        raise TypeError(f"pass the {name} as separate arguments, or unpack them with *{name}")
+
+
+def clean_key(key: str | None) -> str:
+    """Checks the key here, because the errors of HTTP libraries would quote it."""
+    text = f"{key or ''}".strip()
+    if any(character in "\0\r\n\v\f" or ord(character) > 255 for character in text):
+        raise HalodError("unauthorized", "the key has a line break or another character that a header cannot hold")
+    return text
+
+
+def list_urls(arguments: Iterable[str | Sequence[str]]) -> list[str]:
+    urls = [url.rstrip("/") for given in arguments for url in ([given] if isinstance(given, str) else given)]
+    if not urls:
+        raise ValueError("pass the address of a node")
+    return urls
+
+
+def one_key(key: object, api_key: object) -> object:
+    if key and api_key:
+        raise TypeError("pass either key or api_key")
+    return key or api_key

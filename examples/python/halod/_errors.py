@@ -1,0 +1,53 @@
+"""The client's error, and how other failures become one."""
+
+from __future__ import annotations
+
+import json
+import socket
+from http.client import HTTPException
+from typing import Any, cast
+
+# What the network, or a proxy that answers in place of a node, may raise.
+BROKEN = (OSError, HTTPException, json.JSONDecodeError, UnicodeDecodeError)
+
+
+class HalodError(Exception):
+    """A node refused the call or could not be reached, or messages are missing (the code `gap`).
+
+    `retry` says whether the same call may succeed later. After a gap in a subscription, `position` continues behind it.
+    """
+
+    def __init__(self, code: str, message: str, retry: bool = False, position: str | None = None) -> None:
+        super().__init__(f"{message} ({code})")
+        self.code = code
+        self.retry = retry
+        self.position = position
+        self._message = message
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.code, self._message), self.__dict__
+
+
+def error_of(body: Any) -> HalodError:
+    return HalodError(body["error"]["code"], body["error"]["message"], body["error"]["retry"])
+
+
+def gap_error(channel: str, reason: str, position: str | None = None) -> HalodError:
+    text = f"messages of {channel!r} are missing, for the reason {reason!r}; pass on_gap to continue after such a gap"
+    return HalodError("gap", text, position=position)
+
+
+def unreachable(cause: Exception) -> HalodError:
+    """The error is also an instance of its cause's class, such as URLError, which programs for 1.0.0-rc.3 catch."""
+    methods = {"__str__": Exception.__str__, "__reduce__": lambda _: (unreachable, (cause,))}
+    both: Any = type("HalodError", (type(cause), HalodError), methods)
+    error = both.__new__(both)
+    vars(error).update(vars(cause))
+    if isinstance(cause, OSError):
+        error.errno, error.strerror = cause.errno, cause.strerror
+    HalodError.__init__(error, "unreachable", str(cause), retry=True)
+    return cast(HalodError, error)
+
+
+def is_timeout(error: Exception) -> bool:
+    return isinstance(getattr(error, "reason", error), socket.timeout)

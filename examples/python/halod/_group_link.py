@@ -1,0 +1,103 @@
+"""A worker's requests, with their retries."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+from urllib.parse import quote
+
+from ._blocking import complete, in_thread
+from ._errors import BROKEN, HalodError, is_timeout
+from ._nodes import Nodes
+from ._retries import Backoff, logger
+
+# A worker leaves a node that is this late with an answer. From the third silence in a row, the time doubles.
+_WORK_ANSWER_S = 2
+# While a group's owner is silent, its leases do not run out. Another node takes over within this time.
+FAILOVER_S = 10
+# A call is reported once it has failed this often or for this long. Less is normal when a node leaves.
+_FAILURES_TO_REPORT = 5
+_REPORT_AFTER_S = 8
+
+
+class GroupLink:
+    """A worker's HTTP calls. It leaves out what an older node would refuse."""
+
+    def __init__(self, nodes: Nodes, name: str, report: Callable[[Exception], object]) -> None:
+        self._nodes, self._path, self._report = nodes, f"/v1/groups/{quote(name, safe='')}", report
+        self._silences: dict[str, int] = {}
+        # when the last call that found the group began; if the group is gone, its successor begins at that time
+        self._group_seen_at: float | None = None
+
+    def call(self, action: str, body: dict[str, Any], looks_back: bool = True) -> Any:
+        url, silences = self._nodes.urls[0], self._silences.get(action, 0)
+        if silences and "wait" in body:
+            body = {**body, "wait": 0}
+        timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2 ** max(0, silences - 2), FAILOVER_S)
+        began_at, fields = time.monotonic(), body
+        if not action and looks_back and self._group_seen_at is not None:
+            fields = {**body, "lookback": began_at - self._group_seen_at}
+        try:
+            answer = complete(self._nodes.call("POST" if action else "PUT", url + self._path + action, timeout, fields))
+            self._silences[action] = 0
+            if action in ("", "/next"):
+                self._group_seen_at = began_at
+            return answer
+        except BROKEN as error:
+            reason = f"no node answers at {url}: {error}"
+            if is_timeout(error):
+                self._silences[action] = silences + 1
+                reason = f"timeout at {url}: that node, or another that the group needs, is slow or unreachable"
+            failure = HalodError("unreachable", reason, retry=True)
+        except HalodError as error:
+            self._silences[action], failure = 0, error
+        if action == "/next" and str(failure).startswith('unknown field "id"'):
+            return self.call(action, {"limit": min(body["limit"], body["concurrency"]), "wait": body["wait"]})
+        if looks_back and str(failure).startswith('unknown field "lookback"'):
+            return self.call(action, body, looks_back=False)
+        if str(failure).startswith(('unknown field "attempts"', 'unknown field "backoff"')):
+            failure = HalodError("not-upgraded", "a node runs a release without attempts and backoff; upgrade it")
+        if str(failure).startswith('unknown field "whenFull"'):
+            if body["whenFull"] == "drop":
+                return self.call(action, {key: value for key, value in body.items() if key != "whenFull"})
+            failure = HalodError("not-upgraded", "a node runs a release without when_full; upgrade it")
+        if action == "/renew" and failure.code == "not-found" and not str(failure).startswith("there is no group"):
+            failure = HalodError("unavailable", f"the node at {url} is too old to renew", retry=True)
+        # the address has worked for the group's creation, so a proxy's refusal may pass, such as a 404 during a deployment
+        if action and failure.code == "http":
+            failure.retry = True
+        if failure.retry:
+            self._nodes.move_on(url)
+            logger.info("%s failed at %s: %s", self._path + action, url, failure)
+        raise failure
+
+    def retry(self, action: str, body: dict[str, Any], gives_up: Callable[[], bool]) -> Any:
+        """Returns None if it has given up."""
+        report_at, backoff, failures = time.monotonic() + _REPORT_AFTER_S, Backoff(), 0
+        has_ended, must_report = threading.Event(), threading.Event()
+
+        def report() -> None:
+            must_report.wait(report_at - time.monotonic())
+            if not has_ended.is_set():
+                self._report(failure)
+
+        try:
+            while True:
+                try:
+                    return self.call(action, body)
+                except HalodError as error:
+                    if not error.retry:
+                        raise
+                    failure, failures = error, failures + 1
+                if failures == 1:
+                    in_thread(report)
+                if failures == _FAILURES_TO_REPORT:
+                    must_report.set()
+                time.sleep(min(backoff.after(failure), 1))
+                if gives_up():
+                    return None
+        finally:
+            has_ended.set()
+            must_report.set()

@@ -1,0 +1,208 @@
+/**
+ * The two decisions of a deploy: when a new node may report that it is ready, and when a failed node is gone for good. Both
+ * wait until every owner has confirmed that its entries have the copies that the current table asks for. See
+ * docs/design/deploys.md.
+ */
+
+import { HalodError } from '../base/errors.js';
+import type { NodeId } from '../wire/ids.js';
+import { type RoutingMessage, WIRE_WITH_DEPLOYS } from '../wire/peer/routing.js';
+import { deploymentOf } from './cluster/membership/deployment-label.js';
+import { isLive, type LinkDownReason, type Member } from './cluster/membership/types.js';
+import { largeDeployments } from './cluster/table/deployments.js';
+import type { DeliveryParts } from './delivery/parts.js';
+import type { Handover } from './log/replication/handover.js';
+import type { Timer } from './runtime/timer-queue.js';
+
+const ASK_INTERVAL_MS = 100;
+/** A new node becomes ready after this time anyway, because the deploy may be meant to repair the cluster. */
+const READY_WAIT_MS_MAX = 60_000;
+/** The log suggests `halod forget` once members have been failed for this long. */
+const ADVICE_AFTER_MS = 10_000;
+
+type DeployMessage = Extract<RoutingMessage, { type: 'copies-ask' | 'copies-done' | 'gone' }>;
+
+interface DeployParts extends DeliveryParts {
+  readonly handover: Pick<Handover, 'hasAllCopies'>;
+}
+
+export class Deploys {
+  readonly #parts: DeployParts;
+  /** The owners that have confirmed their copies under the current table. */
+  readonly #confirmed = new Set<NodeId>();
+  #nextAskAt = 0;
+  #readyDeadline: number | null = null;
+  /** When this node became ready, its deployment had a copy of every acknowledged entry. */
+  #isComplete = false;
+  /** Members whose last link was closed while they still answered. A process that ends does that, whereas a partition is silent. */
+  readonly #hungUp = new Set<NodeId>();
+  readonly #nextCheck: Timer;
+  readonly #advice: Timer;
+
+  constructor(parts: DeployParts, isFirstNode: boolean) {
+    this.#parts = parts;
+    this.#isComplete = isFirstNode;
+    this.#nextCheck = parts.timers.create((now) => this.#forgetReplaced(now));
+    this.#advice = parts.timers.create(() => this.#adviseToForget());
+  }
+
+  onLinkUp(peer: NodeId): void {
+    this.#hungUp.delete(peer);
+  }
+
+  onLinkDown(peer: NodeId, why: LinkDownReason): void {
+    const member = this.#parts.membership.get(peer);
+    if (why === 'closed' && member !== undefined && member.state === member.record.state) this.#hungUp.add(peer);
+    // an address may begin to refuse connections long after its node was declared failed
+    if (why === 'refused' && member?.state === 'failed') this.#checkSoon(this.#parts.slices.now);
+  }
+
+  onTable(now: number): void {
+    this.#confirmed.clear();
+    this.onViewChange(now);
+  }
+
+  /** A node that fails while it joins changes no table. */
+  onViewChange(now: number): void {
+    const { membership } = this.#parts;
+    for (const id of this.#hungUp) if (membership.get(id) === undefined) this.#hungUp.delete(id);
+    this.#checkSoon(now);
+    if (this.#unreplacedFailures().length > 1) this.#advice.setAt(now + ADVICE_AFTER_MS);
+  }
+
+  onMessage(from: NodeId, m: DeployMessage, now: number): void {
+    const { membership, network, placement } = this.#parts;
+    if (m.type === 'gone') return membership.forgetForGood(m.id, m, now);
+    const { iteration } = placement.table;
+    if (m.iteration !== iteration) return;
+    if (m.type === 'copies-done') return void this.#confirmed.add(from);
+    // this node may be killed as soon as the newcomer is ready, and only this node has seen its predecessors end
+    if (m.isJoining && this.#replacedMembers().length > 0) return this.#forgetReplaced(now);
+    if (this.#hasAllCopies(now)) network.sendRouting(from, { type: 'copies-done', iteration });
+  }
+
+  /** Whether the nodes of other deployments may now be killed. A joiner calls it repeatedly, once it has announced that it is alive. */
+  isReady(now: number): boolean {
+    const { membership, ports } = this.#parts;
+    const isDeploy = membership.members().some((member) => isLive(member) && !this.#isInOwnDeployment(member));
+    this.#isComplete = !isDeploy || this.#pollOwners({ isJoining: true }, now);
+    this.#readyDeadline ??= now + READY_WAIT_MS_MAX;
+    if (this.#isComplete || now < this.#readyDeadline) return this.#isComplete;
+    ports.warn?.(
+      `this deployment may still lack messages of the nodes ${this.#unconfirmedOwners().join(', ')}; ` +
+        'check their links, and let the old nodes drain instead of killing them',
+    );
+    return true;
+  }
+
+  /** Asks the owners that have not confirmed their copies yet. Returns true once all have. */
+  #pollOwners({ isJoining }: { readonly isJoining: boolean }, now: number): boolean {
+    const { self, membership, network, placement } = this.#parts;
+    if (membership.isTableOutdated) return false;
+    if (now >= this.#nextAskAt) {
+      this.#nextAskAt = now + ASK_INTERVAL_MS;
+      for (const id of this.#unconfirmedOwners()) {
+        if (id === self && this.#hasAllCopies(now)) this.#confirmed.add(id);
+        if (!network.linked.has(id)) continue;
+        // an earlier release knows nothing of deployments, so there is nothing to wait for
+        if (!this.#knowsDeploys(id)) this.#confirmed.add(id);
+        else network.sendRouting(id, { type: 'copies-ask', iteration: placement.table.iteration, isJoining });
+      }
+    }
+    return this.#unconfirmedOwners().length === 0;
+  }
+
+  #unconfirmedOwners(): NodeId[] {
+    return this.#parts.placement.table.members.flatMap(({ id, live }) => (live && !this.#confirmed.has(id) ? id : []));
+  }
+
+  #hasAllCopies(now: number): boolean {
+    return this.#parts.channels.areAllReadable(now) && this.#parts.handover.hasAllCopies();
+  }
+
+  #checkSoon(now: number): void {
+    if (this.#replacedMembers().length > 0) this.#nextCheck.setAtLatest(now);
+  }
+
+  #forgetReplaced(now: number): void {
+    const replaced = this.#replacedMembers();
+    if (replaced.length === 0) return;
+    const areCopiesRestored = this.#isLastOfSingleInstances || this.#pollOwners({ isJoining: false }, now);
+    if (areCopiesRestored) for (const { id } of replaced) this.#announceGone(id, now);
+    else this.#nextCheck.setAt(now + ASK_INTERVAL_MS);
+  }
+
+  /** The failed members of other deployments that have ended, and whose entries this deployment has. */
+  #replacedMembers(): Member[] {
+    const { self, membership, placement, channels } = this.#parts;
+    // a node that cannot commit may be the small side of a partition, and must not make itself the whole cluster
+    if (!this.#isComplete || (channels.copies.refusesPublishes && !this.#isLastOfSingleInstances)) return [];
+    const ended = membership
+      .members()
+      .filter((m) => m.state === 'failed' && !this.#isInOwnDeployment(m) && this.#hasEnded(m));
+    if (ended.length === 0) return [];
+    const own = largeDeployments(placement.table.members).find((ids) => ids.has(self));
+    return own === undefined || channels.health.awaitedMembers.some((id) => own.has(id)) ? [] : ended;
+  }
+
+  /** Each deployment has one node, and only this one is left. Such an app runs on a single copy between its deploys anyway. */
+  get #isLastOfSingleInstances(): boolean {
+    const { self, placement } = this.#parts;
+    const { members } = placement.table;
+    const labels = new Set(members.map(({ deployment }) => deployment));
+    return labels.size === members.length && members.every(({ id, live }) => live === (id === self));
+  }
+
+  #hasEnded({ id, record }: Member): boolean {
+    const { membership, network } = this.#parts;
+    if (this.#hungUp.has(id) || network.isRefusing(id) || record.state === 'draining') return true;
+    // a predecessor that has vanished silently is gone at the latest when the next deploy replaces this node in turn
+    const { generation } = membership.self;
+    const isSuccessor = (m: Member): boolean =>
+      isLive(m) && m.record.generation > generation && !this.#isInOwnDeployment(m);
+    return record.generation < generation && membership.members().some(isSuccessor);
+  }
+
+  /** An operator declares these failed or former members gone. @throws HalodError if any of them is unknown or live */
+  forget(ids: readonly NodeId[], now: number): void {
+    const { membership } = this.#parts;
+    for (const id of ids) {
+      const member = membership.get(id);
+      if (membership.recordOf(id) === undefined)
+        throw new HalodError('not-found', `this node knows no node ${JSON.stringify(id)}; halod status lists the ids`);
+      if (member !== undefined && isLive(member))
+        throw new HalodError('bad-request', `node ${id} is ${member.state}, and only a failed node can be forgotten`);
+    }
+    for (const id of ids) this.#announceGone(id, now);
+  }
+
+  #announceGone(id: NodeId, now: number): void {
+    const { membership, network } = this.#parts;
+    const { generation, incarnation } = membership.recordOf(id)!;
+    for (const peer of network.linked)
+      if (this.#knowsDeploys(peer)) network.sendRouting(peer, { type: 'gone', id, generation, incarnation });
+    membership.forgetForGood(id, { generation, incarnation }, now);
+  }
+
+  #unreplacedFailures(): NodeId[] {
+    const { membership, health } = this.#parts;
+    return membership.members().flatMap(({ id, state }) => (state === 'failed' && !health.isReplaced(id) ? id : []));
+  }
+
+  #adviseToForget(): void {
+    const failed = this.#unreplacedFailures();
+    if (failed.length < 2) return;
+    this.#parts.ports.warn?.(
+      `${failed.length} failed nodes still count as members, which can block publishes and backups; ` +
+        `if they will never return, run: halod forget ${failed.join(' ')}`,
+    );
+  }
+
+  #isInOwnDeployment({ record }: Member): boolean {
+    return deploymentOf(record) === deploymentOf(this.#parts.membership.self);
+  }
+
+  #knowsDeploys(peer: NodeId): boolean {
+    return (this.#parts.network.wireOf(peer) ?? 0) >= WIRE_WITH_DEPLOYS;
+  }
+}

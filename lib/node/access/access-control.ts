@@ -1,0 +1,84 @@
+/** Creates and connects all parts that decide who may do what on a node. */
+
+import type { NodeOptions } from '../../config/options.js';
+import type { Core } from '../../core/core.js';
+import type { Identity } from '../peers/identity.js';
+import { append } from '../process/core-queries.js';
+import type { Stats } from '../process/stats.js';
+import { AuthService } from './auth/auth-service.js';
+import { Authenticator } from './auth/authenticator.js';
+import { Authorizer } from './auth/authorizer.js';
+import type { AppCallbacks } from './auth/hooks.js';
+import { Origins } from './auth/origin.js';
+import { PublishHook } from './auth/publish-hook.js';
+import { Revoker, type RevokerPorts } from './auth/revoker.js';
+import { TokenExpiry } from './auth/token-expiry.js';
+import { Choices } from './chosen/choices.js';
+import { Quotas } from './limits/quotas.js';
+import { ClientMistakes } from './logs/client-mistakes.js';
+import { UserLog } from './logs/user-log.js';
+
+type AccessControlPorts = RevokerPorts & { readonly stats: Stats; readonly isEmbedded: boolean };
+
+interface AccessParts {
+  readonly expiry: TokenExpiry;
+  readonly authorizer: Authorizer;
+  readonly publishHook: PublishHook;
+  readonly authenticator: Authenticator;
+  readonly quotas: Quotas;
+  readonly mistakes: ClientMistakes;
+  readonly userLog: UserLog;
+}
+
+export class AccessControl {
+  readonly revoker: Revoker;
+  readonly choices: Choices;
+  readonly #options: NodeOptions;
+  readonly #ports: AccessControlPorts;
+  readonly #parts: AccessParts;
+
+  /** `appCallbacks`: those of the app that embeds this node. Each takes precedence over `--auth-url` or `--publish-url`. */
+  constructor(options: NodeOptions, appCallbacks: AppCallbacks, ports: AccessControlPorts) {
+    const { stats, core, warn } = ports;
+    this.#options = options;
+    this.#ports = ports;
+    const permissions = (): Core['permissions'] => core().permissions;
+    const service = options.authUrl === '' ? undefined : new AuthService(options, warn, stats);
+    const callbacks = service === undefined ? appCallbacks : { ...service, ...appCallbacks };
+    const chooser = service && options.authSubscriptions && !appCallbacks.subscriptions ? service : appCallbacks;
+    this.choices = new Choices(chooser, options.clientChannels, ports);
+    const authorizer = new Authorizer(callbacks, { warn, permissions });
+    const expiry = new TokenExpiry(() => core().slices);
+    const userLog = new UserLog();
+    const authenticator = new Authenticator(options, authorizer, { ...ports, expiry, permissions, userLog });
+    const publishHook = new PublishHook(options, appCallbacks.onPublish, {
+      stats,
+      warn,
+      newId: () => core().newId(),
+      publish: (message, ageMs) => append({ core: core(), now: ports.now }, message, ports.now() - ageMs),
+    });
+    const quotas = new Quotas(options, { ...ports, userLog });
+    const mistakes = new ClientMistakes(stats, warn);
+    this.#parts = { expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
+    this.revoker = new Revoker(ports);
+  }
+
+  /** @throws Error if the file of `--token-jwks` or the revocations in `--data` cannot be read */
+  async start(): Promise<void> {
+    await this.#parts.authenticator.start();
+    await this.revoker.open(this.#options.data);
+  }
+
+  stop(): void {
+    this.#parts.authenticator.stop();
+    this.#parts.expiry.stop();
+  }
+
+  /** What access control adds to the context shared by the node's parts. */
+  contextParts(self: Identity): AccessParts & { origins: Origins; revoker: Revoker; choices: Choices } {
+    const { stats, core } = this.#ports;
+    const { authorizer, authenticator } = this.#parts;
+    const origins = new Origins(this.#options, authorizer.authenticates, authenticator, self, stats, core);
+    return { ...this.#parts, origins, revoker: this.revoker, choices: this.choices };
+  }
+}

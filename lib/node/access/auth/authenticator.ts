@@ -1,0 +1,269 @@
+/**
+ * Identifies the sender of a request. An app sends the API key or a limited key. A user sends a token, or is
+ * identified by the app's `authenticate`. Without token settings or `authenticate`, a client can claim to be any user.
+ * Such a client may only read if the node has an API key and no `authorize`. At an embedded node, it is anonymous
+ * if it comes through a proxy.
+ */
+
+import type { IncomingMessage } from 'node:http';
+import { HalodError } from '../../../base/errors.js';
+import { usesTokens } from '../../../config/complete.js';
+import type { NodeOptions } from '../../../config/options.js';
+import type { Permissions } from '../../../core/clients/access/permissions.js';
+import type { ClientAccess } from '../../../core/clients/access/revocations.js';
+import { ALL_GRANTS, APP_GRANTS } from '../../../core/delivery/grants.js';
+import { checkUser } from '../../../wire/names.js';
+import type { Stats } from '../../process/stats.js';
+import type { UserLog } from '../logs/user-log.js';
+import { ApiKeys } from './api-keys.js';
+import { type Authorizer, REFUSED_BY_APP } from './authorizer.js';
+import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
+import { ProxyGuard } from './proxy-guard.js';
+import type { TokenExpiry } from './token-expiry.js';
+import { type Principal, Tokens } from './tokens.js';
+
+export interface Credentials {
+  /** The value after `Authorization: Bearer`; '' if there is none. */
+  readonly bearer: string;
+  /** From the query or a connect message; '' if there is none. */
+  readonly token: string;
+  /** Who the client claims to be. Ignored if a token or the app identifies the client. */
+  readonly user: string;
+  /** How long ago the client first connected; 0 if that is not known. */
+  readonly clientAgeMs: number;
+}
+
+export interface Access extends Principal {
+  /** In milliseconds since 1970. */
+  readonly firstConnectedAt: number;
+}
+
+const WRONG_KEYS_TO_WARN = 100;
+const WRONG_KEYS_WINDOW_MS = 60_000;
+
+const looksLikeJwt = (text: string): boolean => text.split('.').length === 3;
+
+/** The node cannot tell a wrong API key from a token of the app's own, so both go to `authenticate`. */
+function mentionKey(error: HalodError): never {
+  if (error.message !== REFUSED_BY_APP) throw error;
+  throw new HalodError(error.code, `${REFUSED_BY_APP}; if an API key was sent, it is wrong`);
+}
+
+export interface AuthenticatorPorts {
+  readonly isEmbedded?: boolean;
+  readonly userLog?: Pick<UserLog, 'onUnidentified'>;
+  readonly stats: Stats;
+  readonly expiry: Pick<TokenExpiry, 'keysRemoved'>;
+  permissions(): Pick<Permissions, 'checkNotRevoked'>;
+  warn(text: string): void;
+}
+
+export class Authenticator {
+  readonly proxyGuard: ProxyGuard;
+  #keys: ApiKeys;
+  readonly #tokens: Tokens | null;
+  readonly #authorizer: Authorizer;
+  readonly #ports: AuthenticatorPorts;
+  #wrongKeysInWindow = 0;
+  #windowBeganAt = 0;
+
+  constructor(options: NodeOptions, authorizer: Authorizer, ports: AuthenticatorPorts) {
+    this.#authorizer = authorizer;
+    this.#keys = new ApiKeys(options.apiKey);
+    const keysRemoved = (ids: ReadonlySet<string>): void => ports.expiry.keysRemoved(ids);
+    const keySetFailed = (): void => void ports.stats.keySetFailures++;
+    this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved, keySetFailed }) : null;
+    this.#ports = ports;
+    this.proxyGuard = new ProxyGuard(options, authorizer, ports.isEmbedded === true, ports.warn);
+  }
+
+  get acceptsTokens(): boolean {
+    return this.#tokens !== null;
+  }
+
+  get requiresTokens(): boolean {
+    return this.#tokens !== null && !this.#authorizer.authenticates;
+  }
+
+  /** Whether every client that connects directly may do what apps may do. */
+  get trustsEveryone(): boolean {
+    const { authenticates, authorizes } = this.#authorizer;
+    return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes;
+  }
+
+  /** What a WebSocket passes to `authenticate` later: its upgrade request, or null to save memory if a token alone decides. */
+  requestToKeep(request: IncomingMessage): IncomingMessage | null {
+    if (!this.requiresTokens) return request;
+    this.proxyGuard.screenClient(request);
+    return null;
+  }
+
+  /** Limited keys count too. */
+  isApiKey(bearer: string): boolean {
+    return this.#keys.identify(bearer) !== undefined;
+  }
+
+  /** @throws OptionError */
+  async start(): Promise<void> {
+    await this.#tokens?.start();
+  }
+
+  /** Ends the connections that depend on a removed secret, unless their clients send a new token. */
+  replaceSecrets({ apiKey, tokenSecret }: Pick<NodeOptions, 'apiKey' | 'tokenSecret'>): void {
+    const removed = new Set(this.#keys.ids);
+    this.#keys = new ApiKeys(apiKey);
+    for (const id of this.#keys.ids) removed.delete(id);
+    this.#ports.expiry.keysRemoved(removed);
+    this.#tokens?.replaceSecrets(tokenSecret);
+  }
+
+  /** Resolves with whether the keys have changed. */
+  async reloadKeySet(): Promise<boolean> {
+    return (await this.#tokens?.reloadKeySet()) ?? false;
+  }
+
+  stop(): void {
+    this.#tokens?.stop();
+  }
+
+  /**
+   * Returns a promise only if a signature must be checked or an app asked. `request` is the HTTP or upgrade request, or null for
+   * a new token on an open connection.
+   * @throws HalodError `unauthorized`, `bad-request`
+   */
+  authenticate(credentials: Credentials, request: IncomingMessage | null = null): Access | Promise<Access> {
+    const firstConnectedAt = Date.now() - credentials.clientAgeMs;
+    const refuse = (error: unknown): never => {
+      if (error instanceof HalodError) this.#ports.userLog?.onUnidentified(credentials, error, request?.url);
+      throw error;
+    };
+    try {
+      const identified = this.#identify(credentials, request);
+      if (identified instanceof Promise)
+        return identified.then((client) => this.#checkNotRevoked({ firstConnectedAt, ...client })).catch(refuse);
+      // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
+      return this.#checkNotRevoked({ firstConnectedAt, ...identified });
+    } catch (error) {
+      return refuse(error);
+    }
+  }
+
+  /** The access that a new token gives a connected client. It does not change what the app has decided. @throws HalodError */
+  async renew({ user, grants, firstConnectedAt }: ClientAccess, token: string): Promise<Access> {
+    const access = await this.authenticate({ bearer: '', token, user: '', clientAgeMs: 0 });
+    if (access.user !== user) throw new HalodError('forbidden', 'the token is for another user');
+    const { decisions, chosen } = grants;
+    return {
+      ...access,
+      firstConnectedAt,
+      grants: { ...access.grants, ...(decisions && { decisions }), ...(chosen && { chosen }) },
+    };
+  }
+
+  /** Verifies a Centrifugo subscription token, which allows a connected client one channel. @throws HalodError */
+  async verifyChannelToken(
+    { user, firstConnectedAt }: ClientAccess,
+    clientId: string,
+    channel: string,
+    token: string,
+  ): Promise<Access> {
+    const refuse = (error: unknown): never => {
+      this.#ports.stats.refusedTokens++;
+      throw error;
+    };
+    const principal = await this.#tokens!.verify(token).catch(refuse);
+    if (principal.channel === channel && principal.user === user && (principal.client ?? clientId) === clientId)
+      return this.#checkNotRevoked({ firstConnectedAt, ...principal });
+    return refuse(new HalodError('forbidden', 'the token is for another channel, user or client'));
+  }
+
+  #checkNotRevoked(access: Access): Access {
+    try {
+      this.#ports.permissions().checkNotRevoked(access);
+      return access;
+    } catch (error) {
+      this.#ports.stats.refusedTokens++;
+      throw error;
+    }
+  }
+
+  #identify(credentials: Credentials, request: IncomingMessage | null): Principal | Promise<Principal> {
+    const { bearer, token } = credentials;
+    const app = this.#keys.identify(bearer);
+    if (app !== undefined && credentials.user === '') return app;
+    // acting as a user would let a limited key read that user's channel, and publish in that user's name
+    if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
+    if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
+    const isAnonymous = request !== null && this.proxyGuard.screenClient(request);
+    const mayBeWrongKey = bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer);
+    if (mayBeWrongKey) this.#countWrongKey();
+    const appIdentifies = this.#authorizer.authenticates && request !== null;
+    const hasCredential = token !== '' || bearer !== '';
+    if (this.#tokens !== null && (hasCredential || !appIdentifies))
+      return this.#authenticateToken(credentials, request);
+    if (appIdentifies) {
+      // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
+      if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
+      const identified = this.#authorizer.identify(request);
+      return mayBeWrongKey ? identified.catch(mentionKey) : identified;
+    }
+    return this.#acceptUnverified(credentials, isAnonymous);
+  }
+
+  /** For a node that has neither token settings nor `authenticate`. */
+  #acceptUnverified({ bearer, user: claimed }: Credentials, isAnonymous: boolean): Principal {
+    const user = isAnonymous ? '' : checkUser(claimed);
+    if (this.#authorizer.authorizes || isAnonymous)
+      return { user, grants: this.#authorizer.createGrants({ user }), info: '', keyId: '' };
+    // this node has no API key, so every client may do what apps may do
+    if (this.#keys.isEmpty) return { user, grants: APP_GRANTS, info: '', keyId: '' };
+    if (bearer !== '') {
+      this.#ports.stats.refusedKeys++;
+      throw new HalodError('unauthorized', 'the API key is wrong');
+    }
+    return { user, grants: { ...ALL_GRANTS, publish: [] }, info: '', keyId: '' };
+  }
+
+  /** @throws HalodError unless the caller is one of `callers`: `forbidden` for a limited key, `unauthorized` for a client */
+  checkCaller(access: Access, callers: AllowedCallers): void {
+    if (access.grants.isApp) return checkRights(access, callers);
+    if (callers.includes('client') || (callers.includes('token') && this.requiresTokens)) return;
+    this.#ports.stats.refusedKeys++;
+    const hint = this.#keys.isEmpty ? ', and this node has none: start it with --api-key (in createNode: apiKey)' : '';
+    throw new HalodError('unauthorized', `this call needs the API key${hint}`);
+  }
+
+  #countWrongKey(): void {
+    const now = performance.now();
+    if (now - this.#windowBeganAt > WRONG_KEYS_WINDOW_MS) {
+      this.#wrongKeysInWindow = 0;
+      this.#windowBeganAt = now;
+    }
+    this.#wrongKeysInWindow++;
+    if (this.#wrongKeysInWindow === WRONG_KEYS_TO_WARN) {
+      this.#ports.warn(
+        `${WRONG_KEYS_TO_WARN} requests with a wrong API key within a minute: a client may be guessing it, or has an old one`,
+      );
+    }
+  }
+
+  async #authenticateToken({ token, bearer }: Credentials, request: IncomingMessage | null): Promise<Principal> {
+    try {
+      const nodeHasKey = !this.#keys.isEmpty;
+      if (token === '' && bearer === '')
+        throw new HalodError('unauthorized', `${nodeHasKey ? 'the API key or ' : ''}a token is missing`);
+      // only the Authorization header can carry an API key
+      if (nodeHasKey && token === '' && !looksLikeJwt(bearer))
+        throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
+      const principal = await this.#tokens!.verify(token || bearer);
+      if (principal.channel === undefined) return this.#authorizer.restrict(principal, request);
+      throw new HalodError(
+        'unauthorized',
+        'a token with the claim channel is for a subscription, not for a connection',
+      );
+    } catch (error) {
+      this.#ports.stats.refusedTokens++;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,204 @@
+/** Asks the app who a client is, and what it may read and write. */
+
+import { AsyncResource } from 'node:async_hooks';
+import { type IncomingMessage, ServerResponse } from 'node:http';
+import { HalodError } from '../../../base/errors.js';
+import { remember } from '../../../base/remember.js';
+import { textOfThrown } from '../../../base/thrown.js';
+import type { Permissions } from '../../../core/clients/access/permissions.js';
+import type { ClientAccess } from '../../../core/clients/access/revocations.js';
+import type { Action, Grants } from '../../../core/delivery/grants.js';
+import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../../core/delivery/grants.js';
+import { checkChannel, checkUser } from '../../../wire/names.js';
+import { AppDecisions, withTimeout } from './app-decisions.js';
+import { asksForRetry, isNetworkError, RETRY_ADVICE } from './app-errors.js';
+import type { AppCallbacks, Authenticate, Authorize, Middleware, Who } from './hooks.js';
+import { type Principal, readInfo } from './tokens.js';
+
+export interface AuthorizerPorts {
+  permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;
+  warn(text: string): void;
+}
+
+export const REFUSED_BY_APP = 'refused by the application';
+
+/** The app gets at most this many questions at a time about one message of a client. */
+const OPEN_QUESTIONS_MAX = 16;
+const GRANTS_CACHE_MS = 5_000;
+const CACHED_GRANTS_MAX = 10_000;
+
+export class Authorizer {
+  readonly #authenticate: Authenticate | undefined;
+  readonly #authorize: Authorize | undefined;
+  readonly #middleware: Middleware | undefined;
+  readonly #ports: AuthorizerPorts;
+  /** By the JSON of user and `info`. */
+  readonly #cachedGrants = new Map<string, { readonly grants: Grants; readonly expiresAt: number }>();
+
+  constructor({ use, authenticate, authorize }: AppCallbacks, ports: AuthorizerPorts) {
+    this.#authenticate = authenticate;
+    this.#authorize = authorize;
+    this.#middleware = use;
+    this.#ports = ports;
+  }
+
+  /** Whether the app decides what clients may read and write. */
+  get authorizes(): boolean {
+    return this.#authorize !== undefined;
+  }
+
+  /** Whether the app identifies clients by their requests. */
+  get authenticates(): boolean {
+    return this.#authenticate !== undefined;
+  }
+
+  /** @throws HalodError `unauthorized` if the app refuses the client, `unavailable` if it cannot decide now */
+  async identify(request: IncomingMessage): Promise<Principal> {
+    let authenticate = this.#authenticate!;
+    if (this.#middleware !== undefined)
+      authenticate = await withTimeout(runMiddleware(request, this.#middleware, authenticate)).catch(
+        (error: unknown) => {
+          // session middleware comes from a library, which does not mark an outage of its store with `retry`
+          throw this.#errorForClient(
+            'the Express middleware in `use`',
+            error,
+            asksForRetry(error) || isNetworkError(error),
+          );
+        },
+      );
+    try {
+      const identity = await withTimeout(authenticate(request));
+      if (identity instanceof Error) throw identity;
+      if (identity && !isIdentity(identity))
+        this.#ports.warn('authenticate must return { user } or null; this client is anonymous');
+      const user = userNameOf(identity?.user ?? '');
+      const info = readInfo(identity?.info);
+      return { user, grants: this.#grantsOf({ user, info: identity?.info }, request), info, keyId: '' };
+    } catch (error) {
+      throw this.#errorForClient('authenticate', error, asksForRetry(error));
+    }
+  }
+
+  #errorForClient(callback: string, error: unknown, isTemporary: boolean): HalodError {
+    if (error instanceof HalodError) return error;
+    if (isTemporary) {
+      this.#ports.warn(`${callback} failed, so the client tries again: ${textOfThrown(error)}`);
+      return new HalodError('unavailable', 'the application could not decide; try again');
+    }
+    this.#ports.warn(`${callback} refused a client: ${textOfThrown(error)}; ${RETRY_ADVICE}`);
+    return new HalodError('unauthorized', REFUSED_BY_APP);
+  }
+
+  /** Adds `authorize` to a token's grants: both must allow each action. `request`: null for a new token on an open connection. */
+  restrict(client: Principal, request: IncomingMessage | null): Principal {
+    if (this.#authorize === undefined) return client;
+    const who = { user: client.user, info: client.info === '' ? undefined : (JSON.parse(client.info) as unknown) };
+    return { ...client, grants: { ...this.#grantsOf(who, request), ...client.grants } };
+  }
+
+  /** The grants of HTTP requests are cached, because a client sends many of them and the app should not be asked for each. */
+  #grantsOf(who: Who, request: IncomingMessage | null): Grants {
+    const isWebSocket = request?.headers.upgrade !== undefined;
+    return isWebSocket ? this.createGrants(who) : this.#cachedGrantsOf(who);
+  }
+
+  #cachedGrantsOf(who: Who): Grants {
+    const key = JSON.stringify(who);
+    const cached = this.#cachedGrants.get(key);
+    if (cached !== undefined && performance.now() < cached.expiresAt) {
+      // a `refresh` of the user outdates the decisions; that check ignores `firstConnectedAt`
+      const client = { user: who.user, grants: cached.grants, firstConnectedAt: 0 };
+      if (!this.#ports.permissions().hasOutdatedDecisions(client)) return cached.grants;
+    }
+    const grants = this.createGrants(who);
+    this.#cachedGrants.delete(key);
+    remember(this.#cachedGrants, key, { grants, expiresAt: performance.now() + GRANTS_CACHE_MS }, CACHED_GRANTS_MAX);
+    return grants;
+  }
+
+  /**
+   * Without `authorize`, users may read and write all channels except those of apps and other users' own channels, and anonymous
+   * clients may only read.
+   */
+  createGrants(who: Who): Grants {
+    const authorize = this.#authorize;
+    if (authorize === undefined) return { ...ALL_GRANTS, subscribe: ['*'], publish: who.user === '' ? [] : ['*'] };
+    return { ...ALL_GRANTS, decisions: new AppDecisions(who, { authorize, warn: this.#ports.warn }) };
+  }
+
+  /** Asks again about a client's subscriptions. Calls `done` when the app has answered. */
+  refresh({ grants: { decisions } }: ClientAccess, done: () => void): void {
+    if (decisions instanceof AppDecisions) void decisions.refresh().then(done);
+  }
+
+  /** Resolves once the app has decided about all channels; null if there is nothing to ask. */
+  ask(client: ClientAccess, action: Action, channels: readonly string[]): Promise<void> | null {
+    const { grants, user } = client;
+    const { decisions } = grants;
+    if (!(decisions instanceof AppDecisions)) return null;
+    const permissions = this.#ports.permissions();
+    const method = action === 'subscribe' ? 'maySubscribe' : 'mayPublish';
+    const tokenAllows = action === 'subscribe' ? maySubscribe : mayPublish;
+    // channels that the token allows, and that the app has not allowed yet
+    const undecided = [...new Set(channels)].filter(
+      (channel) => isChannel(channel) && tokenAllows(grants, user, channel) && !permissions[method](client, channel),
+    );
+    // no client may read another user's own channel (`@…`) or use the channels of apps (`#…`), whatever `authorize` says
+    const toAsk = undecided.filter(
+      (channel) => !isForApps(channel) && (action === 'publish' || !channel.startsWith('@')),
+    );
+    if (toAsk.length === 0) return null;
+    return askAll(toAsk, (channel) => decisions.ask(action, channel));
+  }
+}
+
+/** An object with `user`, or for an anonymous client one with at most `info`. */
+function isIdentity(value: object): boolean {
+  return typeof value === 'object' && ('user' in value || Object.keys(value).every((key) => key === 'info'));
+}
+
+/**
+ * Apps name users by strings, numbers, or objects such as the ids of a database. Values that many users would share, such as
+ * `false`, `[object Object]` or a rounded number, are refused.
+ */
+function userNameOf(user: unknown): string {
+  if (typeof user === 'string') return checkUser(user);
+  const name = String(user);
+  const isIdObject = typeof user === 'object' && name !== '' && !name.startsWith('[object ');
+  if (isIdObject || typeof user === 'bigint' || Number.isSafeInteger(user)) return checkUser(name);
+  throw new Error(`user must be a string or a whole number below 2 ** 53, not ${name.slice(0, 50)}`);
+}
+
+/** Calls `ask` for each channel with limited concurrency, because one request may name a thousand channels. */
+export async function askAll(channels: readonly string[], ask: (channel: string) => Promise<unknown>): Promise<void> {
+  // all calls of `work` take their next channel from the same iterator
+  const remaining = channels.values();
+  const work = async (): Promise<void> => {
+    for (const channel of remaining) await ask(channel);
+  };
+  await Promise.all(Array.from({ length: Math.min(OPEN_QUESTIONS_MAX, channels.length) }, work));
+}
+
+/**
+ * Runs the middleware and ignores its response, because the node itself answers the request. Resolves with `authenticate`,
+ * bound to the values that the middleware has put into an `AsyncLocalStorage`.
+ */
+function runMiddleware(request: IncomingMessage, use: Middleware, authenticate: Authenticate): Promise<Authenticate> {
+  return new Promise((resolve, reject) => {
+    const result: unknown = use(request, new ServerResponse(request), (error) =>
+      error ? reject(error) : resolve(AsyncResource.bind(authenticate)),
+    );
+    // an async middleware reports errors with a rejected promise
+    Promise.resolve(result).catch(reject);
+  });
+}
+
+/** Invalid names are skipped here, and refused later with a reason. */
+export function isChannel(channel: string): boolean {
+  try {
+    checkChannel(channel);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,309 @@
+/** Checks each message of a client before it is stored: first with its channel's schema, then with `onPublish` or `--publish-url`. */
+
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { NodeOptions, StandardSchema } from '../../../config/options.js';
+import type { Grants } from '../../../core/delivery/grants.js';
+import type { AppendRequest } from '../../../core/log/append.js';
+import { FairShares } from '../../../core/runtime/memory/fair-shares.js';
+import { encodeBase64 } from '../../../wire/base64.js';
+import type { AppendResult } from '../../../wire/entry/entry.js';
+import { ANONYMOUS, messageIdOf } from '../../../wire/entry/entry.js';
+import { type Fields, parseMessages, TOO_DEEP, tooDeep, unescaped } from '../../../wire/json.js';
+import type { Data, PublishItem } from '../../../wire/messages.js';
+import { checkSize, encodeData } from '../../../wire/payload.js';
+import { matches } from '../../../wire/wildcards.js';
+import { readStart } from '../../process/net/read-text.js';
+import type { Stats } from '../../process/stats.js';
+import { readAnswer } from './app-answer.js';
+import { withTimeout } from './app-decisions.js';
+import { asksForRetry, isAccident, RETRY_ADVICE } from './app-errors.js';
+import type { OnPublish, Who } from './hooks.js';
+import { validate } from './validate.js';
+
+/** An error text is cut here, because it may be a whole page. */
+const REASON_CHARACTERS_MAX = 500;
+/** Many JSON libraries write a character of one or two bytes as an escape of six. The rest is room for other fields. */
+const ANSWER_CHARACTERS_PER_BYTE = 8;
+const REFUSING_STATUSES = [400, 403, 422];
+
+export interface PublishHookPorts {
+  readonly stats: Stats;
+  newId(): string;
+  publish(message: Omit<AppendRequest, 'done' | 'firstTriedAt'>, ageMs: number): Promise<AppendResult>;
+  warn(text: string): void;
+}
+
+interface Sender {
+  readonly user: string;
+  /** JSON, or ''. */
+  readonly info?: string | undefined;
+  readonly grants: Grants;
+}
+
+/** The app did not answer. Unlike a refusal, this makes the client try again. */
+class NoAnswer extends HalodError {}
+
+/** Data as JSON text, in which long numbers keep all their digits. */
+class JsonText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+export class PublishHook {
+  readonly #onPublish: OnPublish | undefined;
+  /** The app is asked over HTTP, and gets data as `JsonText`. */
+  readonly #isRemote: boolean;
+  readonly #schemas: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
+  readonly #hasHookOrSchema: boolean;
+  readonly #hasApiKey: boolean;
+  readonly #messageSize: number;
+  readonly #ports: PublishHookPorts;
+  #hasWarnedOfResult = false;
+
+  constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
+    this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : createRemoteHook(options, ports));
+    this.#isRemote = this.#onPublish !== onPublish;
+    this.#schemas = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
+    this.#hasHookOrSchema = this.#onPublish !== undefined || this.#schemas.some(([, schema]) => schema !== undefined);
+    this.#hasApiKey = options.apiKey.length > 0;
+    this.#messageSize = options.messageSize;
+    this.#ports = ports;
+  }
+
+  appliesTo({ grants }: Sender): boolean {
+    // without an API key, clients may have the rights of an app, which must not switch the checks off
+    return this.#hasHookOrSchema && !(grants.isApp === true && this.#hasApiKey);
+  }
+
+  /** Resolves with the message as it is to be stored. `user`: its sender as readers will see it. @throws HalodError */
+  async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
+    // an end without a message skips the hook, unless a client is stopping a stream, which the app may want to refuse
+    if (onlyEnds(item) && !item.stopsStream) return item;
+    const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
+    return this.#ask(who, item).catch((error: unknown) => this.#acceptIfAlreadyStored(item, user, error));
+  }
+
+  /** Checks that the owner has the publisher's earlier messages, which may have passed through another node. @throws HalodError */
+  async checkOrder(user: string, item: PublishItem): Promise<void> {
+    const { result } = await this.#probe(item, user);
+    if (result.ok) return;
+    const error = new HalodError(result.code, result.message);
+    // Even a probe that is in order fails, because it edits no existing message, so most final errors are ignored. `order` is retryable.
+    if (error.retry || error.code === 'publisher-unknown') throw error;
+  }
+
+  /** @throws HalodError */
+  async #ask(who: Who, sent: PublishItem): Promise<PublishItem> {
+    // the hook gets the message's id, so a message without one is given its id now
+    const item = sent.id === undefined && sent.seq === undefined ? { ...sent, id: this.#ports.newId() } : sent;
+    const { channel, key, replaces, publisher = '', seq = 0 } = item;
+    const id = messageIdOf({ explicitId: item.id ?? '', publisher, seq });
+    const schema = this.#schemas.find(([pattern]) => matches(pattern, channel))?.[1];
+    let changedBy = 'onPublish';
+    const findReplacement = async (): Promise<unknown> => {
+      const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
+      const keep = item.kind !== 'ephemeral';
+      const isRemoval = key !== undefined && keep && data === null;
+      const hasNoContent = isRemoval || onlyEnds(item);
+      const validated =
+        schema === undefined || hasNoContent ? undefined : await validate(schema, data, this.#ports.warn);
+      const about = {
+        id,
+        key,
+        replaces,
+        keep,
+        ...(item.while !== undefined && { while: 'connected' as const }),
+        ...(item.ifAbsent && { ifAbsent: true as const }),
+        ...(item.stopsStream && onlyEnds(item) && { stop: true as const }),
+      };
+      const original = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
+      const changed = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
+      if (changed instanceof Error) throw changed;
+      // ignore the hook's result, which would turn the removal of a key into a write, or add a message to a stopped stream
+      if (hasNoContent) {
+        if (changed === false) this.#warnOfResult('false, which is ignored');
+        return undefined;
+      }
+      if (looksUnintended(changed, validated ?? data))
+        this.#warnOfResult(`${changed}, which is stored in place of the client's data`);
+      if (changed === undefined) changedBy = 'a schema';
+      return changed === undefined ? validated : changed;
+    };
+    const decision = findReplacement().catch((error: unknown) => this.#throwForAppError(error));
+    const replacement = await withTimeout(decision).catch((error: HalodError) => {
+      throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
+    });
+    return replacement === undefined ? item : { ...item, data: this.#encode(replacement, changedBy) };
+  }
+
+  /**
+   * Handles a refused retry. The app may have accepted the first attempt, at a node that died before acknowledging it. If
+   * the owner has the message, this resolves with the probe, which the owner will acknowledge as a duplicate.
+   * @throws `error` if the message is not stored
+   */
+  async #acceptIfAlreadyStored(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
+    const { id, seq = 0, ageMs = 0 } = item;
+    const mayBeRetry = item.kind !== 'ephemeral' && (seq > 0 ? ageMs > 0 : id !== undefined);
+    if (!mayBeRetry || error instanceof NoAnswer) throw error;
+    const { edit, result } = await this.#probe(item, user);
+    const { kind: _, ...plain } = item;
+    if (result.ok) return { ...plain, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
+    const probeError = new NoAnswer(result.code, result.message);
+    const mayBeStored = probeError.retry && probeError.code !== 'order';
+    throw mayBeStored ? probeError : error;
+  }
+
+  /**
+   * Finds out whether the owner would see the item as a duplicate or as out of order, without storing anything. The probe
+   * is an edit of a nonexistent message, with the item's id and sequence number. The owner checks those two first.
+   */
+  async #probe(item: PublishItem, user: string) {
+    const { channel, id = '', publisher = '', seq = 0, ageMs = 0 } = item;
+    const edit = { data: 'null', replaces: this.#ports.newId() };
+    const result = await this.#ports.publish({ channel, user, explicitId: id, publisher, seq, ...edit }, ageMs);
+    return { edit, result };
+  }
+
+  /** Warns only once, because the app may mean it. */
+  #warnOfResult(result: string): void {
+    if (this.#hasWarnedOfResult) return;
+    this.#hasWarnedOfResult = true;
+    this.#ports.warn(`onPublish returned ${result}; return nothing to accept a message, and throw to refuse it`);
+  }
+
+  /** What the app throws is a refusal, unless it has `retry: true`. */
+  #throwForAppError(error: unknown): never {
+    if (error instanceof NoAnswer) throw error;
+    const text = (error instanceof Error ? error.message : String(error)).slice(0, REASON_CHARACTERS_MAX);
+    if (!asksForRetry(error)) {
+      if (isAccident(error))
+        this.#ports.warn(`onPublish or a schema failed, so the message is refused: ${text}; ${RETRY_ADVICE}`);
+      throw new HalodError('refused', text || 'refused by the application');
+    }
+    this.#ports.warn(`onPublish failed, so the client tries again: ${text}`);
+    throw unavailable();
+  }
+
+  #encode(data: unknown, changedBy: string): Data {
+    try {
+      return data instanceof JsonText
+        ? checkSize(data.text, 'data', this.#messageSize)
+        : encodeData(data, this.#messageSize);
+    } catch (error) {
+      this.#ports.warn(`${changedBy} returned what cannot be stored: ${(error as Error).message}`);
+      throw error;
+    }
+  }
+}
+
+/** `end: 'error'` (the kind `failure`) and `end: true` without data close the channel, and give readers no message. */
+function onlyEnds({ kind, data }: PublishItem): boolean {
+  return kind === 'failure' || (kind === 'end' && data === 'null');
+}
+
+/** Whether a hook's result looks like a verdict, or like the count that `push` or a database returns, instead of new data. */
+function looksUnintended(result: unknown, data: unknown): boolean {
+  if (result === null) return data !== null;
+  return (typeof result === 'boolean' || typeof result === 'number') && typeof result !== typeof data;
+}
+
+function unavailable(): NoAnswer {
+  return new NoAnswer('unavailable', 'the application cannot be asked now; try again');
+}
+
+/** An `onPublish` that posts each message to `--publish-url`. */
+function createRemoteHook(options: NodeOptions, { stats, warn }: PublishHookPorts): OnPublish {
+  const { publishUrl } = options;
+  const answerCharactersMax = ANSWER_CHARACTERS_PER_BYTE * options.messageSize;
+  const openCalls = new FairShares(LIMITS.authCallsMax);
+  const post = async (user: string, body: string): Promise<{ readonly response: Response; readonly text: string }> => {
+    if (!openCalls.admits(user)) {
+      stats.refusedOverload++;
+      warn('messages are refused because --publish-url does not keep up with them');
+      throw new NoAnswer('overloaded', 'too many questions to the application');
+    }
+    openCalls.add(user, 1);
+    try {
+      // a reload may have replaced the key
+      const [apiKey] = options.apiKey;
+      const headers = { 'content-type': 'application/json', ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
+      const signal = AbortSignal.timeout(TIMEOUTS.appAnswerMs);
+      const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
+      const text = await readStart(response, answerCharactersMax);
+      if (response.ok || REFUSING_STATUSES.includes(response.status)) return { response, text };
+      throw new Error(`it answered ${response.status}`);
+    } catch (error) {
+      return fail(error);
+    } finally {
+      openCalls.add(user, -1);
+    }
+  };
+  const fail = (error: unknown): never => {
+    const { message, cause } = error as Error & { cause?: Error };
+    stats.publishHookFailures++;
+    warn(`--publish-url: ${cause?.message || message}`);
+    throw unavailable();
+  };
+  let hasWarnedOfBareData = false;
+  return async (who, channel, data, about) => {
+    const fields = JSON.stringify({ ...who, channel, ...about });
+    const sent = dataFields(data);
+    // the data is spliced in as text, before the closing brace
+    const { response, text } = await post(who.user || ANONYMOUS, `${fields.slice(0, -1)},${sent}}`);
+    if (!response.ok) throw new Error(reasonIn(text));
+    if (text.length > answerCharactersMax) {
+      warn('--publish-url: its answer is too long, so the message is refused');
+      throw new Error('the answer of the application is too long');
+    }
+    try {
+      const answer = readAnswer(response, text, ['data'], parseMessages);
+      if (!hasWarnedOfBareData && looksLikeBareData(answer, sent)) {
+        hasWarnedOfBareData = true;
+        warn(
+          '--publish-url: its answer has no field "data", so the message is stored unchanged; to change it, answer {"data":…}',
+        );
+      }
+      return dataIn(answer);
+    } catch (error) {
+      if (error instanceof HalodError) throw error;
+      return fail(error);
+    }
+  };
+}
+
+/** Whether the answer repeats a field of the data that was sent, as if the app had forgotten to wrap it in `data`. */
+function looksLikeBareData(answer: Fields, sentJson: string): boolean {
+  return !('data' in answer) && Object.keys(answer).some((name) => sentJson.includes(`${JSON.stringify(name)}:`));
+}
+
+/** The data to store, or undefined to keep the original. The field `data` is JSON text. @throws Error if it cannot be read */
+function dataIn({ data, encoding }: Fields): Buffer | JsonText | undefined {
+  if (data === TOO_DEEP) throw tooDeep();
+  if (typeof data !== 'string') return undefined;
+  if (encoding && encoding !== 'base64') throw new Error('the encoding of its answer must be base64 or absent');
+  if (!encoding || !data.startsWith('"')) return new JsonText(unescaped(data));
+  const base64 = JSON.parse(data) as string;
+  // `Buffer.from` would skip other characters
+  if (!/^[\w+/=\s-]*$/.test(base64)) throw new Error('the data of its answer is not base64');
+  return Buffer.from(base64, 'base64');
+}
+
+function dataFields(data: unknown): string {
+  if (data instanceof Uint8Array) return `"data":"${encodeBase64(data)}","encoding":"base64"`;
+  return `"data":${data instanceof JsonText ? data.text : JSON.stringify(data)}`;
+}
+
+/** The field `message` of a refusal, or else its whole body. */
+function reasonIn(text: string): string {
+  try {
+    const { message } = JSON.parse(text) as Fields;
+    return typeof message === 'string' ? message : text;
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,55 @@
+/** Decides whether a client may read channels, and records refusals in its user's log. */
+import type { ClientAccess } from '../../core/clients/access/revocations.js';
+import type { Core } from '../../core/core.js';
+import type { Boundary } from '../process/boundary.js';
+import type { Authorizer } from './auth/authorizer.js';
+import { choiceOf } from './chosen/choice.js';
+import type { UserLog } from './logs/user-log.js';
+
+export interface ReadingContext {
+  readonly core: Core;
+  readonly authorizer: Authorizer;
+  readonly userLog: UserLog;
+  readonly boundary: Boundary;
+}
+
+/** Like `checkMayRead`, but if the app decides about channels, asks it first. @throws HalodError */
+export async function allowReading(
+  client: ClientAccess,
+  channels: readonly string[],
+  context: ReadingContext,
+): Promise<void> {
+  const choice = choiceOf(client);
+  if (choice !== undefined && !channels.every((channel) => context.core.permissions.maySubscribe(client, channel)))
+    await logIfUndecided(choice.askUnlessCached(client.firstConnectedAt), client, channels, context);
+  await logIfUndecided(context.authorizer.ask(client, 'subscribe', channels), client, channels, context);
+  for (const channel of channels) checkMayRead(client, channel, context);
+}
+
+/**
+ * Awaits the app's decision on whether the user may read. If the app fails to decide, records the reason in the user's
+ * log.
+ * @throws HalodError
+ */
+export async function logIfUndecided<T>(
+  decision: T | Promise<T>,
+  { user }: ClientAccess,
+  channels: readonly string[],
+  { boundary, userLog }: ReadingContext,
+): Promise<T> {
+  try {
+    return await decision;
+  } catch (error) {
+    const refusal = boundary.handleError(error);
+    for (const channel of channels) userLog.onRefusal(user, 'subscribe', channel, refusal);
+    throw refusal;
+  }
+}
+
+/** @throws HalodError `forbidden` */
+export function checkMayRead(client: ClientAccess, channel: string, { core, userLog }: ReadingContext): void {
+  if (core.permissions.maySubscribe(client, channel)) return;
+  const refusal = core.permissions.refuseReading(client, channel);
+  userLog.onRefusal(client.user, 'subscribe', channel, refusal);
+  throw refusal;
+}

@@ -1,0 +1,124 @@
+/**
+ * The `server` of a shared node. It has no port, but stands for the real servers of the process and repeats their
+ * requests. So the node can exist before the framework listens, and outlives a server that the framework replaces.
+ */
+import { type IncomingMessage, Server, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { NodeOptions } from '../../config/options.js';
+import { endWithTimeout } from '../entrances/http/respond.js';
+import type { AppServer } from '../entrances/server/embedding.js';
+import { hasTls, intercept, isBelow, type ServerEvent } from '../entrances/server/intercept.js';
+import { hasNode } from '../entrances/server/server-mount.js';
+import { listeningServers, pendingResponses, watchServers } from './find-servers.js';
+
+/** For a lone node on a Unix socket, as under `nuxt dev`. It needs a URL, although no other node will use that. */
+const NO_ADDRESS: AddressInfo = { address: '127.0.0.1', family: 'IPv4', port: 0 };
+
+export class StandInServer extends Server {
+  readonly #path: string;
+  readonly #port: number | undefined;
+  /** Each with a function that gives the path back to it. */
+  readonly #servers = new Map<AppServer, () => void>();
+  #address: AddressInfo | null = null;
+  #stopWatching: (() => void) | undefined;
+
+  /** With `port`, servers on other ports are left alone. */
+  constructor(path: string, port: number | undefined) {
+    super();
+    this.#path = path;
+    this.#port = port;
+  }
+
+  /** Call it once the node is mounted. Resolves at the first real server, whose address becomes the node's. */
+  watch({ seeds, advertise }: NodeOptions, warn: (text: string) => void): Promise<void> {
+    return new Promise((resolve) => {
+      const onServer = (server: AppServer): void => {
+        if (this.#servers.has(server) || hasNode(server, this.#path)) return;
+        const address = addressOf(server);
+        if (this.#port !== undefined && address?.port !== this.#port) return;
+        this.#add(server);
+        if (!this.listening) {
+          this.#address = address ?? (seeds.length === 0 ? NO_ADDRESS : null);
+          // these are the properties from which a node learns the state and the scheme of its server
+          Object.defineProperty(this, 'listening', { value: true });
+          if (hasTls(server)) Object.assign(this, { setSecureContext: undefined });
+          resolve();
+        } else if (isOnAppPort(server) && address?.port !== this.#address?.port && advertise === '') {
+          warn(
+            `this node has the address of another server of the process; give sharedNode \`port: ${address?.port}\``,
+          );
+        }
+      };
+      this.#stopWatching = watchServers(onServer);
+      const servers = listeningServers();
+      for (const server of [...servers.filter(isOnAppPort), ...servers]) onServer(server);
+    });
+  }
+
+  /** Gives the path back to the app. */
+  release(): void {
+    this.#stopWatching?.();
+    for (const remove of this.#servers.values()) remove();
+  }
+
+  override address(): AddressInfo | null {
+    return this.#address;
+  }
+
+  override unref(): this {
+    for (const server of this.#servers.keys()) server.unref();
+    return this;
+  }
+
+  override close(): this {
+    for (const server of this.#servers.keys()) if (server.listening) server.close();
+    return this;
+  }
+
+  #add(server: AppServer): void {
+    const stopIntercepting = intercept(server, this.#path, (...args) => {
+      markBusy(...args);
+      Reflect.apply(this.emit, this, args);
+    });
+    // a shutdown waits for the app's own requests
+    const onAppRequest = (request: IncomingMessage, response: ServerResponse): void => {
+      if (!isBelow(this.#path, request)) this.emit('request', request, response);
+    };
+    const remove = (): void => {
+      stopIntercepting();
+      server.off('request', onAppRequest).off('close', remove);
+      this.#servers.delete(server);
+    };
+    server.prependListener('request', onAppRequest).on('close', remove);
+    this.#servers.set(server, remove);
+    for (const { req } of pendingResponses(server)) if (isBelow(this.#path, req)) askToRepeat(req);
+  }
+}
+
+function addressOf(server: AppServer): AddressInfo | null {
+  const address = server.address();
+  return typeof address === 'string' ? null : address;
+}
+
+function isOnAppPort(server: AppServer): boolean {
+  return addressOf(server)?.port === Number(process.env['PORT']);
+}
+
+/**
+ * At a signal, Nuxt and the package http-graceful-shutdown destroy the connections on which they have seen no open request.
+ * Those would include the links over which the node hands over its data.
+ */
+function markBusy(...[event, { socket }, response]: ServerEvent): void {
+  if (!('_isIdle' in socket)) return;
+  socket._isIdle = false;
+  if (event === 'request') response.once('finish', () => (socket._isIdle = true));
+}
+
+/**
+ * For a request that the framework took before it had loaded the node, and would answer with 404. The redirect bypasses
+ * the response object, because the framework will still write to that.
+ */
+function askToRepeat({ socket, url }: IncomingMessage): void {
+  const head = ['HTTP/1.1 307 Temporary Redirect', `Location: ${url}`, 'Content-Length: 0', 'Connection: close'];
+  endWithTimeout(socket, `${head.join('\r\n')}\r\n\r\n`);
+}

@@ -1,0 +1,326 @@
+/**
+ * What every persistent connection of a client has, whatever its protocol: its session in the core, its quotas and the expiry of
+ * its token. A subclass encodes what the session sends.
+ */
+
+import { CLOSE, HalodError } from '../../../base/errors.js';
+import { NewestValues } from '../../../core/clients/session/newest-values.js';
+import type { Session } from '../../../core/clients/session/session.js';
+import type { SessionRequest, SessionSink } from '../../../core/clients/session/types.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import type { ServerMessage } from '../../../wire/messages.js';
+import type { Access } from '../../access/auth/authenticator.js';
+import type { Authorizer } from '../../access/auth/authorizer.js';
+import type { TokenBearer, TokenExpiry } from '../../access/auth/token-expiry.js';
+import { type Choice, type ChoiceFollower, choiceOf } from '../../access/chosen/choice.js';
+import type { Allowance } from '../../access/limits/quotas.js';
+import type { UserLog } from '../../access/logs/user-log.js';
+import type { Boundary } from '../../process/boundary.js';
+import type { CoreAccess } from '../../process/core-queries.js';
+import type { Stats } from '../../process/stats.js';
+import type { Trend } from '../../services/inspection/trend.js';
+import type { ClientBacklog, ClientBacklogs } from '../connections/backlog.js';
+import { closeCodeOf } from '../connections/frames.js';
+import { HEARTBEAT_TICKS, type Pingable, type Pinger } from '../connections/pinger.js';
+import { SocketWriter } from '../connections/socket-writer.js';
+import type { WriteQueue } from '../connections/write-queue.js';
+
+export interface ConnectionContext extends CoreAccess {
+  readonly writes: WriteQueue;
+  readonly pinger: Pinger;
+  readonly backlog: ClientBacklogs;
+  readonly authorizer: Authorizer;
+  readonly expiry: TokenExpiry;
+  readonly unreached: DeliveryWatcher;
+  readonly userLog: UserLog;
+  readonly trend: Trend;
+  readonly stats: Stats;
+  readonly boundary: Boundary;
+}
+
+/** Tracks which messages have reached the users to whose own channels they were sent: see app/unreached.ts. */
+export interface DeliveryWatcher {
+  watches(channel: string): boolean;
+  onTaken(user: string, entry: Entry): void;
+}
+
+/** Which nodes may serve a client, and where it starts in its user's own channel. */
+export type SessionPlacement = Pick<SessionRequest, 'relay' | 'isPlaced' | 'movable' | 'directUrlOf' | 'after'>;
+
+/** How often a connection with `#newestValues` checks whether its client has caught up. */
+const CATCH_UP_CHECK_MS = 50;
+
+export abstract class ClientConnection<Context extends ConnectionContext = ConnectionContext>
+  extends SocketWriter
+  implements SessionSink, Pingable, ClientBacklog, TokenBearer, ChoiceFollower
+{
+  alive = true;
+  pingBucket = 0;
+  readonly context: Context;
+  #session: Session | null = null;
+  /** Known before `session`, which may send missed messages while it opens. */
+  #user = '';
+  /** The quotas that the connection uses; null for apps with the API key, and after the end. */
+  protected allowance: Allowance | null;
+  /** The newest ephemeral message of each key, while the client reads too slowly; otherwise null. */
+  #newestValues: NewestValues | null = null;
+  protected isClosed = false;
+  protected wantsHeartbeats = false;
+  /** Seconds since the last message or heartbeat. */
+  #quietTicks = 0;
+  /** True from just before the session opens, which may already close the connection, until `logEnd`. */
+  #mustLogEnd = false;
+  /** Null unless the app chooses the user's channels. `reauthorized` resolves when `authorize` has answered after a refresh. */
+  #chosen: { readonly choice: Choice; readonly firstConnectedAt: number; reauthorized?: Promise<void> } | null = null;
+
+  constructor(context: Context, allowance: Allowance) {
+    super(context.writes);
+    this.context = context;
+    this.allowance = allowance;
+    context.pinger.add(this);
+    context.stats.clientsAccepted++;
+  }
+
+  get user(): string {
+    return this.#user;
+  }
+
+  /** The name of the transport, for operators. */
+  abstract get transport(): string;
+  abstract close(code: number, reason: string): void;
+  abstract ping(): void;
+  abstract onPingTimeout(): void;
+  abstract shutDown(): void;
+  abstract terminate(): void;
+  protected abstract writeEntry(entry: Entry): void;
+  protected abstract writeMessage(message: ServerMessage): void;
+  protected abstract sendHeartbeat(): void;
+
+  /** @throws HalodError `bad-position` */
+  protected openSession(access: Access, placement: SessionPlacement, address = this.allowance?.address ?? ''): Session {
+    const { context } = this;
+    const { user, grants, firstConnectedAt, info } = access;
+    this.#user = user;
+    this.#mustLogEnd = true;
+    const request = { user, address, grants, firstConnectedAt, info, ...placement };
+    const choice = choiceOf(access);
+    if (choice !== undefined) this.#chosen = { choice, firstConnectedAt };
+    this.#session = context.core.openSession(this, request, context.now());
+    choice?.follow(this);
+    context.expiry.add(this, access);
+    return this.#session;
+  }
+
+  /** Null before the client is admitted, and after the end. */
+  get session(): Session | null {
+    return this.#session;
+  }
+
+  /** Delivers an entry. `wasMissed`: it comes from the history, so it is charged like an answer. */
+  entry(entry: Entry, wasMissed: boolean): void {
+    if (this.isClosed) return;
+    if (entry.kind === 'ephemeral' && this.isBehind) return this.#deferOrDrop(entry);
+    this.#quietTicks = 0;
+    this.#newestValues?.onEntry(entry);
+    // a delivery in the user's own channel keeps the message from being reported to the app as unreached
+    if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.#user, entry);
+    this.context.stats.deliveries++;
+    const queuedBefore = this.queuedBytes;
+    try {
+      this.writeEntry(entry);
+      if (wasMissed) this.chargeAnswer(this.queuedBytes - queuedBefore);
+      else this.context.trend.onDelivery(entry.time);
+    } catch (error) {
+      this.onUnexpectedError(error);
+    }
+  }
+
+  /** `chargedBytes`: charged to the quotas in place of the answer's real size. */
+  send(message: ServerMessage, chargedBytes?: number): void {
+    if (this.isClosed) return;
+    this.#newestValues?.onMessage(message);
+    this.context.userLog.onSent(this.#user, message);
+    if (message.type === 'gap') this.context.stats.channelGaps++;
+    if (message.type === 'published')
+      for (const outcome of message.results) if ('error' in outcome) this.context.stats.publishesRefused++;
+    const queuedBefore = this.queuedBytes;
+    try {
+      this.writeMessage(message);
+      if (message.type === 'connected') this.#announceChoice();
+      if (message.type === 'history' || message.type === 'presence')
+        this.chargeAnswer(chargedBytes ?? this.queuedBytes - queuedBefore);
+    } catch (error) {
+      this.onUnexpectedError(error);
+    }
+  }
+
+  /** Answers count towards the quotas, because a few bytes may ask for megabytes. */
+  protected chargeAnswer(bytes: number): void {
+    this.allowance?.chargeWork(0, bytes);
+  }
+
+  /** First asks the client for a new token, and disconnects it if it brings none. */
+  onTokenExpiry(isWarning: boolean): void {
+    const error = new HalodError('unauthorized', 'the token has expired or is no longer accepted');
+    if (isWarning) this.send({ type: 'error', error: error.toBody() });
+    else this.closeWith(error);
+  }
+
+  onUnexpectedError(error: unknown): void {
+    this.end(CLOSE.internal, `internal: ${this.context.boundary.handleError(error).message}`);
+  }
+
+  /** Closes the connection, and tells the client why. */
+  protected closeWith(error: HalodError): void {
+    this.end(closeCodeOf(error), error.message);
+  }
+
+  /** Closes the connection on the node's own initiative. */
+  protected end(code: number, reason: string): void {
+    if (this.isClosed) return;
+    this.close(code, reason);
+    // in a later turn, because `endSession` calls the core, which may still be running
+    setImmediate(() => this.endSession());
+  }
+
+  /** Logs the first reason for which the connection of an identified client ends. `why`: a close code, or a word such as `silent`. */
+  logEnd(why: number | string, reason: string): void {
+    if (!this.#mustLogEnd) return;
+    this.#mustLogEnd = false;
+    this.context.userLog.onDisconnect(this.#user, why, reason);
+  }
+
+  onTick(): void {
+    if (!this.wantsHeartbeats) return;
+    this.#quietTicks++;
+    if (this.#quietTicks < HEARTBEAT_TICKS) return;
+    this.#quietTicks = 0;
+    this.sendHeartbeat();
+  }
+
+  /** A slow client gets no ephemeral messages, except for the newest value of each key once it has caught up. */
+  #deferOrDrop(entry: Entry): void {
+    if (entry.key === undefined) return;
+    if (this.#newestValues === null) this.#releaseValuesSoon();
+    this.#newestValues ??= new NewestValues();
+    this.#newestValues.hold(entry);
+  }
+
+  #releaseValuesSoon(): void {
+    const release = (): void => {
+      if (this.session !== null && this.isBehind) {
+        this.context.backlog.update(this);
+        return this.#releaseValuesSoon();
+      }
+      const values = this.#newestValues!;
+      this.#newestValues = null;
+      if (this.session !== null) for (const entry of values.release()) this.entry(entry, false);
+    };
+    setTimeout(
+      this.context.boundary.guard(release, () => this.terminate()),
+      CATCH_UP_CHECK_MS,
+    ).unref();
+  }
+
+  /** Asks the app again what the client may do. Waits until the core has returned, because the app may call it. */
+  refresh(): void {
+    const { context } = this;
+    const terminate = (): void => this.terminate();
+    const ask = (): void => {
+      const { session } = this;
+      if (session === null) return;
+      if (this.#chosen !== null && session.grants.decisions !== undefined) {
+        this.#chosen.reauthorized = new Promise((resolve) => context.authorizer.refresh(session, resolve));
+        return void this.#endForbidden(session).catch(terminate);
+      }
+      const regrant = (): void => {
+        if (this.session !== session) return;
+        // the same grants now hold the app's new decisions, so this ends the subscriptions that are no longer allowed
+        session.regrant(session.grants);
+      };
+      context.authorizer.refresh(session, context.boundary.guard(regrant, terminate));
+    };
+    setImmediate(context.boundary.guard(ask, terminate));
+  }
+
+  async onChoice(): Promise<void> {
+    const { session } = this;
+    if (session === null || this.isClosed) return;
+    try {
+      this.subscribeToChosen(this.#chosen!.choice);
+      if (session.state !== 'waiting') this.#announceChoice();
+      await this.#endForbidden(session);
+    } catch (error) {
+      this.closeWith(this.context.boundary.handleError(error));
+    }
+  }
+
+  onChoiceFailed(error: HalodError): void {
+    this.closeWith(error);
+  }
+
+  /** Subscribes and unsubscribes for a client that cannot act on the message `subscriptions`. */
+  protected subscribeToChosen(_choice: Choice): void {}
+
+  #announceChoice(): void {
+    if (this.#chosen !== null) this.send(this.#chosen.choice.messageFor(this.#chosen.firstConnectedAt));
+  }
+
+  /** The page may have subscribed to a formerly chosen channel itself, so `authorize` is asked before that ends. @throws HalodError */
+  async #endForbidden(session: Session): Promise<void> {
+    await this.#chosen?.reauthorized;
+    const channels = session.readers().map(({ channel }) => channel);
+    await this.context.authorizer.ask(session, 'subscribe', channels);
+    if (this.session !== session) return;
+    // leaving a room is routine, whereas `regrant` would warn of a refusal
+    for (const channel of channels)
+      if (!this.context.core.permissions.maySubscribe(session, channel)) session.unsubscribeByApp(channel);
+    session.regrant(session.grants);
+  }
+
+  /** This runs within a step of the core, so it must be fast and not throw. */
+  override flush(): void {
+    try {
+      super.flush();
+      if (this.waitingBytes > 0) this.context.backlog.update(this);
+    } catch (error) {
+      this.context.boundary.handleError(error);
+      this.terminate();
+    }
+  }
+
+  get waitingBytes(): number {
+    return (this.socket?.writableLength ?? 0) + (this.#newestValues?.bytes ?? 0);
+  }
+
+  get isInDebt(): boolean {
+    return this.allowance?.isInDebt === true;
+  }
+
+  charge(messages: number): void {
+    if (messages > 0) this.allowance?.chargeWork(messages, 0);
+  }
+
+  protected socketClosed(): void {
+    this.logEnd('closed', 'the client closed the connection, or the network broke it');
+    this.context.expiry.delete(this);
+    this.context.backlog.delete(this);
+    this.allowance?.release();
+    this.allowance = null;
+    this.endSession();
+  }
+
+  /** Notifies the core, at most once, that the connection is gone. Must not be called from a callback of the core. */
+  protected endSession(): void {
+    this.context.pinger.delete(this);
+    this.#chosen?.choice.unfollow(this);
+    const { session } = this;
+    if (session === null) return;
+    this.#session = null;
+    try {
+      session.onClosed(this.context.now());
+    } catch (error) {
+      this.context.boundary.handleError(error);
+    }
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * How streams and polls get the channels that the app has chosen. A client library names them itself, and sends the digest of
+ * its list with each request. For a plain reader, the node adds them.
+ */
+import type { IncomingMessage } from 'node:http';
+import type { ServerMessage } from '../../../wire/messages.js';
+import { isStartWord } from '../../../wire/position/after.js';
+import type { Access } from '../../access/auth/authenticator.js';
+import { choiceOf, LONG_AGO } from '../../access/chosen/choice.js';
+import type { Target } from '../../process/net/target.js';
+import { streamStartFrom } from '../http/request.js';
+
+interface ReadRequest {
+  readonly request: IncomingMessage;
+  readonly target: Target;
+  readonly access: Access;
+}
+
+/** Clients of earlier releases send `age`, and cannot read a position that has other channels than theirs. */
+export function isPlainReader({ request, target }: ReadRequest): boolean {
+  return request.method === 'GET' && !['channel', 'subscriptions', 'age'].some((name) => target.query.has(name));
+}
+
+/** A reader that begins gets a new answer of the app, and so does one with another list, which may be the newer one. @throws HalodError */
+export async function loadChoice(read: ReadRequest): Promise<void> {
+  const { request, target, access } = read;
+  const choice = choiceOf(access);
+  if (choice === undefined) return;
+  const isPlain = isPlainReader(read);
+  const begins = isPlain ? isStartWord(streamStartFrom(request, target.query)) : newerChoiceFor(read) !== undefined;
+  if (begins) await choice.ask(access.firstConnectedAt);
+  else await choice.askUnlessCached(isPlain ? LONG_AGO : access.firstConnectedAt);
+}
+
+/** The message `subscriptions`, if the reader has sent the digest of another list. */
+export function newerChoiceFor({ target, access }: ReadRequest): ServerMessage | undefined {
+  const choice = choiceOf(access);
+  const digest = target.query.get('subscriptions');
+  return digest === null || digest === choice?.digest ? undefined : choice?.messageFor(access.firstConnectedAt);
+}

@@ -1,0 +1,147 @@
+/** What precedes a graceful stop: the app finishes its work, and the node hands over its data and leaves the cluster. */
+
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { Core } from '../../core/core.js';
+import type { NodeState } from '../../core/host/ports.js';
+import { whenLeft } from '../process/events.js';
+import type { CoreRun } from './core-run.js';
+import type { NodeParts } from './parts.js';
+import { AppWork, type WorkInProgress } from './shutdown/app-work.js';
+import { expectsSuccessor, hasData, hasPeers, hasStayingPeer, LAST_COPY_WARNING } from './shutdown/successors.js';
+import { waitWhile } from './shutdown/wait.js';
+
+/** A drain is aborted if it takes this much longer than `--drain-timeout`. The core gives up and warns about a second earlier. */
+const DRAIN_GRACE_MS = TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs + 1_000;
+
+interface GracefulStopPorts {
+  readonly state: NodeState;
+  readonly isStopped: boolean;
+  readonly run: Pick<CoreRun, 'core' | 'opened'>;
+  stop(): Promise<void>;
+}
+
+export class GracefulStop {
+  readonly #parts: NodeParts;
+  readonly #lifecycle: GracefulStopPorts;
+  /** Set when a graceful stop begins. */
+  #appWork: AppWork | null = null;
+  /** Publishes from before that are still queued in the intake. The time limit of the app's work does not apply to them. */
+  #hasEarlierPublishes = false;
+  #closing: Promise<void> | null = null;
+  #draining: Promise<void> | null = null;
+  /** When a graceful stop began. If this is null, the node stops without waiting for its pending webhooks. */
+  #since: number | null = null;
+  #otherWorkersEnded: Promise<void> | null = null;
+  /** Called once the ports and `--data` are free for another process. */
+  readonly #onFreedCallbacks: (() => void)[] = [];
+
+  constructor(parts: NodeParts, lifecycle: GracefulStopPorts) {
+    this.#parts = parts;
+    this.#lifecycle = lifecycle;
+  }
+
+  get #core(): Core {
+    return this.#lifecycle.run.core;
+  }
+
+  get #isMember(): boolean {
+    return this.#lifecycle.state === 'serving' || this.#lifecycle.state === 'draining';
+  }
+
+  get isAppBusy(): boolean {
+    return this.#hasEarlierPublishes || this.#appWork?.isPending === true;
+  }
+
+  get hasDrainBegun(): boolean {
+    return this.#draining !== null;
+  }
+
+  /** Until when pending webhooks may delay the stop, or null if they may not. */
+  get webhooksDeadline(): number | null {
+    return this.#since === null ? null : this.#since + this.#parts.options.drainTimeoutMs + TIMEOUTS.lastWebhooksMs;
+  }
+
+  close(drain: boolean): Promise<void> {
+    if (!drain) this.#since = null;
+    if (!drain || !this.#isMember) return this.#lifecycle.stop();
+    this.#closing ??= this.#closeNow();
+    return this.#closing;
+  }
+
+  drain(onFreed?: () => void): Promise<void> {
+    if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
+    this.#draining ??= this.#drainNow();
+    return this.#draining;
+  }
+
+  endDrainAfter(othersHaveEnded: Promise<void>): void {
+    this.#otherWorkersEnded = othersHaveEnded;
+  }
+
+  giveUpAppWork(): void {
+    this.#appWork?.giveUp();
+  }
+
+  onFreed(): void {
+    for (const onFreed of this.#onFreedCallbacks) onFreed();
+  }
+
+  /** See `ShutDown`. */
+  shutDown(workMs: number, requests: WorkInProgress): Promise<void> {
+    // a joiner announces that it leaves, or the others would count it as failed
+    if (this.#lifecycle.state === 'joining' && hasPeers(this.#core)) return this.drain();
+    if (!this.#isMember || this.#appWork !== null) return this.#closing ?? this.#draining ?? this.#lifecycle.stop();
+    const { now } = this.#parts.scheduler;
+    const deadline = now() + workMs;
+    const needsSuccessor = this.#parts.options.data === '' && hasData(this.#core);
+    const awaitsSuccessor = (): boolean => needsSuccessor && now() < deadline && expectsSuccessor(this.#core, now());
+    if (awaitsSuccessor())
+      this.#parts.warnings.warn(`this node waits up to ${workMs / 1_000} s for another one to take over its data`);
+    this.#finishAppWork(workMs, requests);
+    this.#closing = this.#closeNow(awaitsSuccessor);
+    return this.#closing;
+  }
+
+  /** Starts the time that the app has left, unless it is running already. */
+  #finishAppWork(limitMs: number = TIMEOUTS.workAfterCloseMs, ...more: WorkInProgress[]): AppWork {
+    if (this.#appWork !== null) return this.#appWork;
+    this.#since = performance.now();
+    this.#parts.groups.leave();
+    const { ownPublishes } = this.#lifecycle.run.opened.context;
+    this.#hasEarlierPublishes = ownPublishes.isBusy;
+    void ownPublishes.whenPassed().then(() => (this.#hasEarlierPublishes = false));
+    this.#appWork = new AppWork(limitMs, [this.#parts.groups, this.#parts.node.openStreams, ownPublishes, ...more]);
+    return this.#appWork;
+  }
+
+  async #closeNow(awaitsSuccessor: () => boolean = () => false): Promise<void> {
+    this.#finishAppWork();
+    // a lone node keeps serving while it waits, so that another one can still join it
+    const mustWait = (): boolean => this.#isMember && (awaitsSuccessor() || (this.isAppBusy && !hasPeers(this.#core)));
+    if (mustWait()) await waitWhile(mustWait);
+    if (!this.#isMember) return this.#lifecycle.stop();
+    if (hasPeers(this.#core)) return this.drain();
+    this.#warnOfLastCopy();
+    await this.#parts.listeners.finishRequests();
+    return this.#lifecycle.stop();
+  }
+
+  #warnOfLastCopy(): void {
+    const isLast = this.#parts.options.data === '' && !hasStayingPeer(this.#core);
+    if (isLast && hasData(this.#core)) this.#parts.warnings.warn(LAST_COPY_WARNING);
+  }
+
+  /** The handover does not wait for the app's work, because the process may be killed before that is done. */
+  async #drainNow(): Promise<void> {
+    if (this.#lifecycle.state === 'starting' || this.#lifecycle.isStopped) return this.#lifecycle.stop();
+    const workMs = this.#finishAppWork().limitMs + TIMEOUTS.interruptMs;
+    const left = whenLeft(this.#parts.node, Math.max(this.#parts.options.drainTimeoutMs, workMs) + DRAIN_GRACE_MS);
+    this.#parts.listeners.closeAfterAnswers();
+    this.#core.drain(this.#parts.scheduler.now());
+    if (this.#core.state !== 'left') await left;
+    if (!this.#lifecycle.isStopped) this.#warnOfLastCopy();
+    await this.#parts.listeners.finishRequests();
+    await this.#otherWorkersEnded;
+    await this.#lifecycle.stop();
+  }
+}

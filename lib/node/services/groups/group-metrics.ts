@@ -1,0 +1,64 @@
+/** The metrics of groups. A node that owns no group sends no request for them. */
+import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Core } from '../../../core/core.js';
+import { waitAtMost } from '../../../reader/consumer.js';
+import { GROUP_PREFIX, type GroupInfo } from '../../../wire/client/groups.js';
+import type { GroupService } from './group-service.js';
+
+/** The lag is counted by all nodes. While one is silent, a scrape gets the last figures, so that it does not time out. */
+const WAIT_MS = 2_000;
+
+/** Only the owner of a group reports these. */
+const OF_OWNER = [
+  ['halod_group_lag', 'Messages that the group has not acknowledged', 'lag'],
+  ['halod_group_leased', "Messages that the group's workers are processing", 'leased'],
+  ['halod_group_set_aside_total', "Messages moved to the group's dead-letter channel", 'setAside'],
+] as const;
+/** Every node reports these, for all groups. */
+const LOST = ['halod_group_lost_total', 'Messages that this node removed before the group acknowledged them'] as const;
+const DROPPED = [
+  'halod_group_dead_letters_dropped_total',
+  'Dead letters that this node removed because of their age or for lack of room',
+] as const;
+const MEMORY = [
+  'halod_group_memory_ratio',
+  "Fraction of the group's memory on this node that its backlog uses",
+] as const;
+
+export const GROUP_METRICS = [...OF_OWNER, LOST, DROPPED, MEMORY] as const;
+
+export interface GroupMetricsContext {
+  readonly core: Core;
+  readonly groups: GroupService;
+}
+
+/** Returns a function that updates the metrics. */
+export function addGroupMetrics(context: GroupMetricsContext, registry: Registry) {
+  const create = (name: string, help: string): Counter | Gauge => {
+    const options = { name, help, registers: [registry], labelNames: ['group'] };
+    return name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+  };
+  const metrics = OF_OWNER.map(([name, help, field]) => ({ metric: create(name, help), field }));
+  const [lost, dropped, memory] = [create(...LOST), create(...DROPPED), create(...MEMORY)];
+  const latest = new Map<string, GroupInfo>();
+  return async (): Promise<void> => {
+    const { channels } = context.core;
+    const owned = [...channels.store.keys.ofGroups].filter(({ count, slot }) => count > 0 && channels.serves(slot));
+    const names = new Set(owned.map(({ channel }) => channel.slice(GROUP_PREFIX.length)));
+    const asked = [...names].map(async (name) => latest.set(name, await context.groups.info(name)));
+    await waitAtMost(WAIT_MS, Promise.allSettled(asked));
+    for (const name of latest.keys()) if (!names.has(name)) latest.delete(name);
+    for (const { metric, field } of metrics) {
+      metric.reset();
+      for (const [group, info] of latest) metric.inc({ group }, info[field]);
+    }
+    lost.reset();
+    dropped.reset();
+    memory.reset();
+    for (const backlog of channels.store.holds.backlogs) {
+      lost.inc({ group: backlog.hold.group }, backlog.lost);
+      dropped.inc({ group: backlog.hold.group }, backlog.droppedDeadLetters);
+      memory.inc({ group: backlog.hold.group }, channels.store.work.usedShareOf(backlog));
+    }
+  };
+}

@@ -1,0 +1,161 @@
+/** Publishes and deletes messages for an app. Each request is retried with the same id for up to 30 seconds. */
+
+import type { Duplex } from 'node:stream';
+import { setTimeout as delay } from 'node:timers/promises';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { warnOfMisspellings } from '../../base/misspelling.js';
+import { ceilingMs } from '../../base/retry.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import { type AppendRequest, OVERLOADED } from '../../core/log/append.js';
+import type { Random } from '../../core/runtime/random.js';
+import { NEVER } from '../../core/runtime/timers.js';
+import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
+import type { AppendResult } from '../../wire/entry/entry.js';
+import type { NodeId } from '../../wire/ids.js';
+import { kindOf } from '../../wire/message-kind.js';
+import type { PublishedResult } from '../../wire/messages.js';
+import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
+import { encodeData } from '../../wire/payload.js';
+import type { Intake } from '../access/limits/intake.js';
+import type { OwnPublishes } from '../access/limits/own-publishes.js';
+import { append, type CoreAccess } from '../process/core-queries.js';
+
+export interface PublishContext extends CoreAccess {
+  readonly random: Random;
+  readonly intake: Intake;
+  readonly ownPublishes: OwnPublishes;
+}
+
+/** The options of `node.publish`. */
+export interface AppPublishOptions extends KeyFields {
+  /** An idempotency key: a channel stores only one message with this id. Default: a random id. */
+  readonly id?: string;
+  /** The user that readers see as the sender. */
+  readonly as?: string;
+  /** If `false`, the message goes only to current subscribers and is not stored. It may be lost. Default: `true`. */
+  readonly keep?: boolean;
+  /** Delivers the message only to the subscribers at the node with this id. It needs `keep: false`. */
+  readonly toNode?: string;
+  /**
+   * Ends the channel. With `true`, subscriptions close after this message, or without it if `data` is `null`. With
+   * `'error'`, they fail with `data` as the reason.
+   */
+  readonly end?: boolean | 'error';
+}
+
+const OPTION_NAMES: readonly (keyof AppPublishOptions)[] = ['id', 'as', 'keep', 'toNode', 'end', ...KEY_FIELDS];
+
+/** Number of random bytes in a message id that the node chooses. Few, because the id stays in memory with the message. */
+export const ID_BYTES = 8;
+const FIRST_RETRY_DELAY_MS = 50;
+const RETRY_DELAY_MAX_MS = 1_000;
+export const ALL_MESSAGES = null;
+
+/** A checked message that does not have its random id yet. */
+export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
+
+/** Checks and encodes a message. Call it before any `await`, after which the app may change `data`. @throws HalodError */
+export function draftOf(channel: string, data: unknown, options: AppPublishOptions, messageSize?: number): Draft {
+  const { id, as = '', toNode } = options;
+  checkChannel(channel);
+  checkKeyOptions(options, OPTION_NAMES);
+  warnOfMisspellings(Object.keys(options), OPTION_NAMES);
+  if (id !== undefined) checkId(id);
+  const user = checkUser(as);
+  const kind = kindOf(options);
+  if (toNode !== undefined && (kind !== 'ephemeral' || typeof toNode !== 'string' || !PUBLISHER_NAME.test(toNode))) {
+    throw new HalodError('bad-request', 'toNode is the id of a node, and goes with keep: false');
+  }
+  const draft = {
+    channel,
+    user,
+    explicitId: id ?? '',
+    publisher: '',
+    seq: 0,
+    data: encodeData(data, messageSize),
+    kind,
+    toNode: toNode as NodeId,
+  };
+  return Object.assign(draft, keyFieldsOf(options, kind));
+}
+
+/** A message without an id gets a random one. @throws HalodError */
+export function publish(context: PublishContext, draft: Draft): Promise<PublishedResult> {
+  const hasId = draft.explicitId !== '';
+  return store(context, hasId ? draft : { ...draft, explicitId: context.random.name(ID_BYTES) });
+}
+
+/** Publishes a numbered message. `isOldest`: whether no earlier message of its publisher is being retried. @throws HalodError */
+export function publishNumbered(
+  context: PublishContext,
+  draft: Draft,
+  isOldest: () => boolean,
+): Promise<PublishedResult> {
+  return store(context, draft, { isOldest });
+}
+
+/**
+ * Deletes the message with this id, or `ALL_MESSAGES` so far. For a request over a `connection`, retries
+ * end when the connection closes, and the error `copies` is not retried, so that the caller learns at once that too few
+ * nodes are up.
+ * @throws HalodError
+ */
+export function deleteMessages(
+  context: PublishContext,
+  channel: string,
+  id: string | null,
+  connection?: Duplex,
+): Promise<PublishedResult> {
+  if (id !== ALL_MESSAGES) checkId(id);
+  const explicitId = context.random.name(ID_BYTES);
+  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, { connection });
+}
+
+interface Caller {
+  readonly connection?: Duplex | undefined;
+  readonly isOldest?: () => boolean;
+}
+
+async function store(
+  context: PublishContext,
+  message: Draft,
+  { connection, isOldest }: Caller = {},
+): Promise<PublishedResult> {
+  const { channel } = message;
+  const { ownPublishes, intake } = context;
+  // a request over a connection skips the queue of the app's own calls: it needs no order with them, and could become stale there
+  const isQueued = connection === undefined;
+  if (isQueued && ownPublishes.isFull) throw intake.refusal();
+  const firstTriedAt = context.now();
+  const deadlineAt = firstTriedAt + TIMEOUTS.publishDeadlineMs;
+  const attempt = (): Promise<AppendResult> =>
+    context.now() > deadlineAt ? Promise.resolve(OVERLOADED) : append(context, message, firstTriedAt);
+  let mayBeStored = false;
+  /** Since when the owner has lacked an earlier message that was acknowledged. */
+  let stuckSince = NEVER;
+  for (let tries = 0; ; tries++) {
+    const result = await (isQueued ? ownPublishes.run(message.data.length, attempt, tries > 0) : attempt());
+    if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
+    const error = new HalodError(result.code, result.message);
+    const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
+    if (!error.retry) throw mayBeStored ? afterTimeout(error) : error;
+    stuckSince = error.code === 'order' && isOldest?.() ? Math.min(stuckSince, context.now()) : NEVER;
+    if (context.now() - stuckSince >= TIMEOUTS.missingEarlierMs) throw mayBeStored ? afterTimeout(error) : error;
+    const isTooLate = context.now() + waitMs > deadlineAt;
+    const failsFast = connection !== undefined && error.code === 'copies';
+    if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
+    mayBeStored ||= error.code === 'timeout';
+    await delay(waitMs);
+    if (connection?.destroyed) throw plainError('timeout');
+  }
+}
+
+/**
+ * The error for a retry that is refused after an earlier attempt timed out. A refusal promises that no attempt was
+ * stored, but only `exists` and `deleted` hold for the earlier attempt too. Other codes become `unknown`.
+ */
+function afterTimeout(refusal: HalodError): HalodError {
+  if (['exists', 'deleted', 'unknown'].includes(refusal.code)) return refusal;
+  return new HalodError('unknown', `it is now refused with ${refusal.code}, but an earlier attempt may be stored`);
+}

@@ -1,0 +1,30 @@
+/** Converts an entry of a source into a message. */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { SourceEntry } from '../../../config/source.js';
+import { fillTemplate, readJson, type Template } from '../../../config/source-fields.js';
+import { isOfSource } from '../../../core/delivery/grants.js';
+import { checkChannel, checkId } from '../../../wire/names.js';
+
+export interface SourceMessage {
+  readonly channel: string;
+  readonly id: string;
+  readonly json: string;
+}
+
+/** The JSON is passed on as text, so that long numbers keep their digits. @throws Error that says why there is no message */
+export function messageOf(
+  sourceName: string,
+  template: Template,
+  entry: SourceEntry,
+  messageSize = LIMITS.dataBytesMax,
+): SourceMessage {
+  const json = readJson(entry.json, messageSize);
+  const channel = fillTemplate(template, entry, json);
+  checkChannel(channel);
+  if (isOfSource(channel)) throw new Error(`the channel ${channel} is reserved`);
+  if (entry.id === undefined) throw new Error('it has no id');
+  const id = `${sourceName}:${entry.id}`;
+  checkId(id);
+  return { channel, id, json };
+}

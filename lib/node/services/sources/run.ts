@@ -1,0 +1,160 @@
+/**
+ * One run of a source on this node. Each batch is first stored in the cluster as a checkpoint, together with the position after it, and
+ * only then published. So wherever this run stops, the next one can finish the batch without the source, and with the
+ * same sequence numbers.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { NodeOptions } from '../../../config/options.js';
+import type { Source } from '../../../config/source.js';
+import type { PublishContext } from '../publish.js';
+import { type Checkpoint, Checkpoints, type SourceProgress } from './checkpoints.js';
+import type { SourceMessage } from './message.js';
+import { NumberedPublisher } from './numbered-publisher.js';
+import { type Item, ReadAhead } from './read-ahead.js';
+import type { SourceStatus } from './status.js';
+
+/** After this time without entries, a checkpoint records that the last batch is complete. */
+const IDLE_MS = 250;
+const STATUS_INTERVAL_MS = 500;
+
+export interface SourceContext extends PublishContext {
+  readonly options: NodeOptions;
+}
+
+export interface RunListener {
+  /** The text of an error or report, as operators may see it. */
+  describe(error: unknown): string;
+  /** Warnings of the same `kind` count as repetitions. */
+  warn(text: string, kind: string): void;
+}
+
+export class SourceRun {
+  readonly #context: SourceContext;
+  readonly #name: string;
+  readonly #listener: RunListener;
+  readonly #stopped = new AbortController();
+  readonly #checkpoints: Checkpoints;
+  readonly #reader: ReadAhead;
+  readonly #publisher: NumberedPublisher;
+  #progress: SourceProgress = { skipped: 0, losses: 0, notice: null };
+  #inFlight = 0;
+  /** Why the cluster does not accept the messages in flight; null while it does. */
+  #waitingReason: string | null = null;
+
+  constructor(context: SourceContext, source: Source, listener: RunListener) {
+    const { signal } = this.#stopped;
+    this.#context = context;
+    this.#name = source.name;
+    this.#listener = listener;
+    this.#checkpoints = new Checkpoints(context, source.name);
+    this.#reader = new ReadAhead(source, context.options.messageSize, signal);
+    const onRefused = ({ id }: SourceMessage, why: string): void => this.#onSkipped(id, why);
+    const onWaiting = (why: string): void => {
+      this.#waitingReason = why;
+    };
+    this.#publisher = new NumberedPublisher(context, { onRefused, onWaiting }, signal);
+  }
+
+  get status(): SourceStatus {
+    const { failure, hasAnswered, lag, caveat } = this.#reader;
+    const { skipped, losses, notice } = this.#progress;
+    let state: SourceStatus['state'] = hasAnswered ? 'running' : 'starting';
+    if (this.#waitingReason !== null) state = 'waiting';
+    else if (failure !== null) state = 'retrying';
+    const remarks = caveat === undefined ? notice : [notice, caveat].filter(Boolean).join('. ');
+    const error = this.#waitingReason ?? (failure === null ? remarks : this.#listener.describe(failure));
+    const node = this.#context.core.id;
+    return { name: this.#name, node, state, lag: lag === null ? null : lag + this.#inFlight, error, skipped, losses };
+  }
+
+  get isStopped(): boolean {
+    return this.#stopped.signal.aborted;
+  }
+
+  /** Never resolves. Rejects once the run is stopped, or a checkpoint cannot be stored. */
+  async run(): Promise<void> {
+    const last = await this.#checkpoints.open(this.status);
+    if (last === undefined) this.#checkIsNew();
+    else this.#progress = { position: last.position, skipped: last.skipped, losses: last.losses, notice: last.notice };
+    const onFailure = (): void =>
+      this.#listener.warn(`${this.#listener.describe(this.#reader.failure)}; trying again`, 'failure');
+    await Promise.all([
+      this.#reader.run(this.#progress.position, onFailure),
+      this.#keepPublishing(last ?? this.#checkpointOf([])),
+      this.#keepReporting(),
+    ]);
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** Throws if a checkpoint may exist on failed nodes, because reading from the beginning would repeat the whole queue. */
+  #checkIsNew(): void {
+    const { nodes, copies } = this.#context.core.cluster();
+    const failed = nodes.filter(({ state }) => state === 'failed').length;
+    if (failed >= copies)
+      throw new Error(`${failed} failed nodes may have the position; waiting until they are back or forgotten`);
+  }
+
+  async #keepPublishing(first: Checkpoint): Promise<never> {
+    await this.#publish(first);
+    for (let isLastCheckpointEmpty = false; ; ) {
+      const items = await this.#reader.take(IDLE_MS);
+      if (items.length === 0 && isLastCheckpointEmpty) continue;
+      const messages = this.#advance(items);
+      await this.#publish(this.#checkpointOf(messages));
+      isLastCheckpointEmpty = messages.length === 0;
+    }
+  }
+
+  /** Moves the position past the items, and returns their messages. */
+  #advance(items: readonly Item[]): SourceMessage[] {
+    const messages: SourceMessage[] = [];
+    for (const item of items) {
+      if (item.type === 'message') messages.push(item.message);
+      else if (item.type === 'skipped') this.#onSkipped(item.id, item.why);
+      else if (item.type === 'lost') this.#report(item.text, 'losses');
+    }
+    if (items.length > 0) this.#progress = { ...this.#progress, position: items.at(-1)!.after.position };
+    return messages;
+  }
+
+  #checkpointOf(messages: readonly SourceMessage[]): Checkpoint {
+    return { ...this.#progress, ...this.#publisher.assignNumbers(messages) };
+  }
+
+  async #publish(checkpoint: Checkpoint): Promise<void> {
+    this.#stopped.signal.throwIfAborted();
+    this.#inFlight = checkpoint.messages.length;
+    await this.#checkpoints.save(checkpoint);
+    const toRenumber = await this.#publisher.publish(checkpoint);
+    this.#inFlight = 0;
+    this.#waitingReason = null;
+    if (toRenumber.length > 0) await this.#publish(this.#checkpointOf(toRenumber));
+  }
+
+  #onSkipped(id: string, why: string): void {
+    this.#report(`skipped the entry ${id}: ${why}`, 'skipped');
+  }
+
+  #report(text: string, counter: 'skipped' | 'losses'): void {
+    const notice = this.#listener.describe(text);
+    this.#progress = { ...this.#progress, notice, [counter]: this.#progress[counter] + 1 };
+    // each distinct loss is logged, but skipped entries count as repetitions of one warning
+    this.#listener.warn(notice, counter === 'losses' ? notice : counter);
+  }
+
+  /** Stores the status whenever it has changed, so that every node can show it. */
+  async #keepReporting(): Promise<never> {
+    for (let saved = '', hadCaveat = false; ; ) {
+      await delay(STATUS_INTERVAL_MS, undefined, { signal: this.#stopped.signal });
+      const { caveat } = this.#reader;
+      if (caveat !== undefined && !hadCaveat) this.#listener.warn(caveat, 'caveat');
+      hadCaveat = caveat !== undefined;
+      const { status } = this;
+      if (JSON.stringify(status) !== saved) await this.#checkpoints.saveStatus(status);
+      saved = JSON.stringify(status);
+    }
+  }
+}

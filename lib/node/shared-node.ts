@@ -1,0 +1,98 @@
+/** One node for each path in a process, however often a framework loads the module that asks for it. */
+import { OptionError } from '../config/options.js';
+import { StandInServer } from './app/stand-in-server.js';
+import { type CreateNodeOptions, createNodeWhen } from './create-node.js';
+import { DEFAULT_PATH } from './entrances/server/embedding.js';
+import { hasNode } from './entrances/server/server-mount.js';
+import type { Node } from './node.js';
+import { ReloadableOptions } from './reloadable-options.js';
+
+/** The options of `sharedNode`: those of `createNode`, without `server`. */
+export interface SharedNodeOptions extends Omit<CreateNodeOptions, 'server' | 'port'> {
+  /** If the process has several HTTP servers, the port of the one to use. Default: all of them. */
+  readonly port?: number;
+  /** As for `createNode`. Default: `true`. */
+  readonly handleSignals?: boolean;
+}
+
+interface Shared {
+  readonly node: Promise<Node>;
+  readonly options: ReloadableOptions;
+}
+
+/** Where the process keeps its nodes by path. The symbol is global, because each bundle has a copy of this module. */
+const NODES = Symbol.for('halod.sharedNodes');
+
+/**
+ * Gives your process one node, on the HTTP server that your framework has started or will start. Every call with the
+ * same `path` returns the same node, also after a hot reload and from another bundle. Unless `NODE_ENV` is `production`,
+ * the node switches to the hooks and schemas of the latest call.
+ *
+ * If a server listens already, the promise waits up to 3 s for the node to serve. Otherwise it resolves at once, and the
+ * node starts with the server, so a build starts no node. A start that fails later is reported by the event `failed`.
+ * @throws OptionError if an option is not valid
+ * @example
+ * ```ts
+ * import { sharedNode } from 'halod';
+ *
+ * export const halod = await sharedNode({ env: true, authorize: (who, action) => action === 'subscribe' });
+ * ```
+ */
+export async function sharedNode({ path = DEFAULT_PATH, ...options }: SharedNodeOptions = {}): Promise<Node> {
+  if ('server' in options)
+    throw new OptionError('server', 'server: sharedNode finds the server itself; to give it one, use createNode');
+  const marked = process as { [NODES]?: Map<string, Shared> };
+  marked[NODES] ??= new Map();
+  const nodes = marked[NODES];
+  const shared = nodes.get(path);
+  if (shared !== undefined) return reuse(shared, options);
+  const reloadable = new ReloadableOptions(options);
+  const node = start(path, reloadable.forNode, () => {
+    if (nodes.get(path)?.options === reloadable) nodes.delete(path);
+  });
+  nodes.set(path, { node, options: reloadable });
+  return node;
+}
+
+async function reuse(shared: Shared, options: SharedNodeOptions): Promise<Node> {
+  if (Object.keys(options).length === 0) return shared.node;
+  // in production a second call comes from another bundle, whose hooks would not share the variables of the first
+  if (process.env['NODE_ENV'] !== 'production') shared.options.reload(options);
+  const node = await shared.node;
+  const changed = shared.options.needingRestart(options).map((name) => `\`${name}\``);
+  if (changed.length > 0)
+    warn(node, `sharedNode cannot apply the change of ${changed.join(', ')} to its running node; restart the process`);
+  return node;
+}
+
+/** `forget` is called when the path is free for a new node. */
+function start(path: string, { port, ...options }: CreateNodeOptions, forget: () => void): Promise<Node> {
+  if (port !== undefined && !(Number.isInteger(port) && Number(port) > 0))
+    throw new OptionError('port', 'port: must be the number of the port on which your server listens');
+  const server = new StandInServer(path, port as number | undefined);
+  // the options are not checked, because a build usually lacks the secrets
+  if (isBuild()) return createNodeWhen({ server, path }, () => new Promise(() => undefined));
+  const release = (): void => {
+    server.release();
+    forget();
+  };
+  const created = createNodeWhen({ ...options, handleSignals: options.handleSignals ?? true, server, path }, (node) => {
+    node.once('closed', () => {
+      // a node that has failed, or that an operator has drained, keeps its path and must not be replaced
+      if (!hasNode(server, path)) release();
+    });
+    return server.watch(node.options, (text) => warn(node, text));
+  });
+  created.catch(release);
+  return created;
+}
+
+/** Next.js and SvelteKit run the app's modules while they build. Other builds are safe because no server listens. */
+function isBuild(): boolean {
+  const { env } = process;
+  return env['NEXT_PHASE'] === 'phase-production-build' || env['SVELTEKIT_FORK'] === 'true';
+}
+
+function warn(node: Node, text: string): void {
+  if (!node.emit('warning', text, false)) process.emitWarning(text, 'HalodWarning');
+}

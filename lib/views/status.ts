@@ -1,0 +1,93 @@
+/** Whether a hook is connected, and if not, why. */
+import type { HookEvents } from '../client/client.js';
+import type { Emitter } from '../client/emitter.js';
+import type { Client, HalodError } from '../client/index.js';
+
+export interface ViewStatus {
+  /**
+   * `connecting` at first and after a lost connection, and `connected` while messages arrive. `closed` means that
+   * nothing more follows, because the channel has ended or because of `error`.
+   */
+  readonly status: 'connecting' | 'connected' | 'closed';
+  /** Why the hook is not connected, in words for a developer. */
+  readonly reason?: string;
+  /** The error, if the channel was refused or has failed. */
+  readonly error?: Error;
+}
+
+/** What the hooks need of a subscription to a channel or to a pattern. */
+export interface ViewedSubscription {
+  readonly channel?: string;
+  readonly closed?: boolean;
+  readonly position: string | undefined;
+  on(event: 'error', listener: (error: Error) => void): this;
+  on(event: 'close', listener: () => void): this;
+  close(): void;
+}
+
+export const CONNECTED: ViewStatus = { status: 'connected' };
+export const STARTING: ViewStatus = { status: 'connecting', reason: 'starting' };
+export const ENDED: ViewStatus = { status: 'closed', reason: 'the channel has ended' };
+export const NO_CHANNEL: ViewStatus = { status: 'connecting', reason: 'no channel yet' };
+
+const RETRY_MS = 250;
+
+/**
+ * Calls `subscribe`, and reports errors instead of throwing, which would take the whole page down. If the client
+ * is at its limit of channels, it retries until the returned function is called. Room often frees up soon: for example,
+ * a chat with many finished answers needs each answer's channel only for a moment.
+ *
+ * If the subscription has closed and the server then chooses its channel, `subscribe` is called again with the chosen start.
+ */
+export function subscribeWhenPossible(
+  subscribe: (chosenStart?: string) => [Client, ViewedSubscription],
+  report: (status: ViewStatus) => void,
+): () => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let events: Emitter<HookEvents> | undefined;
+  let subscription: ViewedSubscription | undefined;
+  const onChosen = ({ channel, after }: HookEvents['chosen']): void => {
+    if (subscription?.closed && subscription.channel === channel) attempt(after);
+  };
+  const stop = (): void => {
+    clearTimeout(timer);
+    events?.off('chosen', onChosen);
+  };
+  const attempt = (chosenStart?: string): void => {
+    stop();
+    try {
+      const [client, opened] = subscribe(chosenStart);
+      subscription = opened;
+      events = (client as unknown as Emitter<HookEvents>).on('chosen', onChosen);
+    } catch (thrown) {
+      const error = thrown as HalodError;
+      if (error.code !== 'too-many') return report({ status: 'closed', reason: error.message, error });
+      if (timer === undefined) report({ status: 'connecting', reason: error.message });
+      timer = setTimeout(attempt, RETRY_MS);
+    }
+  };
+  attempt();
+  return stop;
+}
+
+/** Reports each status but `connected`, which depends on what the hook has to load. */
+export function watchStatus(
+  client: Client,
+  subscription: ViewedSubscription,
+  report: (status: ViewStatus) => void,
+): void {
+  let error: Error | undefined;
+  const onState = (): void => {
+    const { state, reason } = client.state;
+    if (state === 'connecting') report({ status: 'connecting', reason });
+  };
+  onState();
+  client.on('state', onState);
+  subscription
+    .on('error', (failure) => (error = failure))
+    .on('close', () => {
+      client.off('state', onState);
+      if (error) return report({ status: 'closed', reason: error.message, error });
+      report(client.state.state === 'closed' ? { status: 'closed', reason: client.state.reason } : ENDED);
+    });
+}

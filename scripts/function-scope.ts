@@ -1,0 +1,32 @@
+/**
+ * Moves the code of a bundled module into a function. At the top of a module, V8 treats only an unexported `const` as
+ * constant, and esbuild declares everything with `var` or `function`. Inside a function, V8 sees which names are never
+ * assigned again, and compiles their values into the code.
+ */
+
+const IMPORT = /^import (?:[^;"]* from )?"[^"]+";\n/gm;
+const EXPORT = /^export \{[^}]*\};\n/m;
+const IMPORTED_NAME = /[\w$]+(?=,|\s*\}| from ")/g;
+const EXPORTED_NAME = /(?<=[{,]\s*)[\w$]+/g;
+
+/**
+ * `text` is the output of esbuild, with `importCount` import statements. Importers get the value that an export has when the
+ * module has run, so no export may be assigned later.
+ */
+export function inFunctionScope(text: string, importCount: number): string {
+  const exports = EXPORT.exec(text)?.[0];
+  if (exports === undefined) return text;
+  const imports: string[] = text.match(IMPORT) ?? [];
+  if (imports.length !== importCount) throw new Error(`found ${imports.length} imports instead of ${importCount}`);
+  const imported = namesIn(imports);
+  const own = [...new Set(exports.match(EXPORTED_NAME))].filter((name) => !imported.includes(name));
+  const body = text.replace(IMPORT, '').replace(EXPORT, '');
+  // other imports stay live bindings, because an app may replace a function of Node.js at any time
+  const parameters = namesIn(imports.filter((statement) => statement.includes('"./chunk-'))).join(', ');
+  const results = `{ ${own.join(', ')} }`;
+  return `${imports.join('')}const ${results} = (function (${parameters}) {\n${body}return ${results};\n})(${parameters});\n${exports}`;
+}
+
+function namesIn(imports: readonly string[]): string[] {
+  return imports.flatMap((statement) => statement.match(IMPORTED_NAME) ?? []);
+}

@@ -1,0 +1,135 @@
+/**
+ * Bundles the node and the command into `dist/lib/bundled`, because Node.js takes most of a second to load their 500
+ * modules one by one. Nothing is minified, so stack traces keep their names.
+ *
+ * The bundle includes the packages that are written in CommonJS, because esbuild would turn them into an ES module that
+ * cannot run.
+ */
+import { readdir, readFile } from 'node:fs/promises';
+import { isBuiltin } from 'node:module';
+import { basename, join, relative, resolve, sep } from 'node:path';
+import { build, type Plugin } from 'esbuild';
+import { inFunctionScope } from './function-scope.js';
+import { write, writeFolder } from './output.js';
+
+interface Manifest {
+  readonly exports: Record<string, { readonly types?: string; readonly default?: string }>;
+  readonly dependencies: object;
+  readonly peerDependencies: object;
+}
+
+/** esbuild keeps the doc comments of members, and Node.js would keep them in memory. */
+const MEMBER_COMMENT = /^ +\/\*\*\s(?:[^*]|\*(?!\/))*\*\/\n/gm;
+
+export async function writeNodeBundle(lib: string, separate: ReadonlySet<string>): Promise<void> {
+  const { exports, dependencies, peerDependencies } = JSON.parse(await readFile('package.json', 'utf8')) as Manifest;
+  const outdir = resolve(lib, 'bundled');
+  const command = resolve(lib, 'cli/main.js');
+  const entryPoints: Record<string, string> = { command, ws: './node_modules/ws/wrapper.mjs' };
+  for (const { types, default: file } of Object.values(exports)) {
+    if (file?.includes('/bundled/'))
+      entryPoints[basename(file, '.js')] = resolve(lib, relative('dist/lib', types!).replace(/\.d\.ts$/, '.js'));
+  }
+  const { outputFiles, metafile } = await build({
+    entryPoints,
+    outdir,
+    bundle: true,
+    splitting: true,
+    platform: 'node',
+    format: 'esm',
+    external: Object.keys({ ...dependencies, ...peerDependencies }),
+    // the native helpers of ws stay out, because some bundlers replace them with empty modules
+    define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
+    plugins: [ownModules(outdir, separate), fewChunks(lib), WITHOUT_REQUIRE],
+    metafile: true,
+    write: false,
+  });
+  const licences = { path: join(outdir, 'LICENSES.txt'), text: await licencesOf(Object.keys(metafile.inputs)) };
+  const modules = outputFiles.map(({ path, text }) => {
+    const code = text.replace(MEMBER_COMMENT, '');
+    if (!basename(path).startsWith('chunk-')) return { path, text: code };
+    const { imports } = metafile.outputs[relative('.', path).replaceAll(sep, '/')]!;
+    return { path, text: inFunctionScope(code, imports.filter(({ kind }) => kind === 'import-statement').length) };
+  });
+  await writeFolder(outdir, [...modules, licences]);
+  await write(command, "#!/usr/bin/env node\nimport '../bundled/command.js';\n");
+}
+
+/**
+ * What the bundle imports from the separate modules: the errors, so that all entries export the same classes, and the
+ * large parts. It includes the small modules that the node shares with the client, because each file slows the start.
+ */
+const SHARED = /^\.\.\/(?:base\/error|config\/option-error|client\/|adapters\/|.*\/page-files)/;
+
+function ownModules(outdir: string, separate: ReadonlySet<string>): Plugin {
+  return {
+    name: 'own-modules',
+    setup({ onLoad, onResolve }) {
+      // package.json maps this name to the bundled ws, except in Bun, which has its own
+      onResolve({ filter: /^ws$/ }, () => ({ path: '#ws', external: true }));
+      onResolve({ filter: /^\./ }, ({ path, resolveDir }) => {
+        const file = resolve(resolveDir, path);
+        const fromBundle = relative(outdir, file).replaceAll(sep, '/');
+        if (!separate.has(file) || !SHARED.test(fromBundle)) return undefined;
+        return { path: fromBundle, external: true, sideEffects: false };
+      });
+      // an earlier build may have replaced the compiled file
+      onLoad({ filter: /cli.main\.js$/ }, async () => ({ contents: await readFile('lib/cli/main.ts'), loader: 'ts' }));
+    },
+  };
+}
+
+/** The parts that are loaded on demand, and either run inside a node or need much of its code. */
+const NEEDS_NODE = /^(?:node|connectors|cli.(?:start.start|backup|plan))\b/;
+
+/** Lets those parts import the whole node. Otherwise esbuild cuts it into a chunk for each set of parts that share a module. */
+function fewChunks(lib: string): Plugin {
+  return {
+    name: 'few-chunks',
+    setup({ onLoad, onResolve }) {
+      onResolve({ filter: /^\./ }, ({ path, kind, resolveDir }) => {
+        const part = relative(lib, resolve(resolveDir, path)).replaceAll(sep, '/');
+        return kind === 'dynamic-import' && NEEDS_NODE.test(part) ? { path: part, namespace: 'part' } : undefined;
+      });
+      onLoad({ filter: /./, namespace: 'part' }, ({ path }) => ({
+        contents: `import './index.js'; export * from './${path}';`,
+        resolveDir: lib,
+      }));
+    },
+  };
+}
+
+/** Packages that the included ones load for features that halod does not use. */
+const UNUSED = ['@opentelemetry/api', 'supports-color'];
+
+/** Turns each `require` of a module of Node.js into an `import`. */
+const WITHOUT_REQUIRE: Plugin = {
+  name: 'without-require',
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^[^.]/ }, ({ path, kind, namespace }) => {
+      if (kind !== 'require-call') return undefined;
+      if (namespace === 'required') return { path, namespace: 'imported' };
+      return isBuiltin(path) || UNUSED.includes(path) ? { path, namespace: 'required' } : undefined;
+    });
+    onLoad({ filter: /./, namespace: 'required' }, ({ path }) => ({
+      contents: `module.exports = ${isBuiltin(path) ? `require('${path}').builtin` : '{}'};`,
+    }));
+    onLoad({ filter: /./, namespace: 'imported' }, ({ path }) => ({
+      contents: `export { default as builtin } from 'node:${path.replace('node:', '')}';`,
+    }));
+  },
+};
+
+async function licencesOf(inputs: readonly string[]): Promise<string> {
+  const folders = new Set(inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
+  const sections = [...folders].sort().map(async (folder) => {
+    const { name, version } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8')) as Record<
+      string,
+      string
+    >;
+    const file = (await readdir(folder)).find((each) => /^licen[cs]e/i.test(each));
+    if (file === undefined) throw new Error(`${name} has no licence file, so it cannot be bundled`);
+    return `=== ${name} ${version} ===\n\n${await readFile(join(folder, file), 'utf8')}`;
+  });
+  return ['The files in this folder include the following packages.\n', ...(await Promise.all(sections))].join('\n');
+}

@@ -1,0 +1,305 @@
+/** halod/ai with the SDK's `Chat`, a remote publisher and tokens. test/examples runs `useChat` in a browser. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Chat } from '@ai-sdk/react';
+import { createUIMessageStream, streamText, type UIMessage, type UIMessageChunk } from 'ai';
+import { MockLanguageModelV3 } from 'ai/test';
+import test, { type ExecutionContext } from 'ava';
+import { transform } from 'esbuild';
+import {
+  answerChat,
+  chatPrefix,
+  HalodChatTransport,
+  type HalodChatTransportOptions,
+} from '../../lib/adapters/ai/index.js';
+import { connect, publisher } from '../../lib/client/index.js';
+import { createToken, type GivenOptions } from '../../lib/index.js';
+import { ROOT } from '../architecture/sources.js';
+import { startNode, until } from '../node/running.js';
+
+const apiKey = 'the api key of this test';
+const secret = 'the token secret of this test, which is long';
+const USER = 'a:b';
+
+type Channels = NonNullable<Parameters<typeof createToken>[0]['channels']>;
+type TabOptions = Partial<HalodChatTransportOptions> & { messages?: UIMessage[] };
+
+async function setUp(t: ExecutionContext, generate: Parameters<typeof answerChat>[2], options: GivenOptions = {}) {
+  const node = await startNode(t, { apiKey, tokenSecret: secret, ...options });
+  const halod = publisher(node.url, { apiKey });
+  t.teardown(() => halod.close());
+  const requests: RequestInit[] = [];
+  const answers: Promise<void>[] = [];
+  const route: typeof fetch = async (_url, init) => {
+    requests.push(init!);
+    const waitUntil = (ended: Promise<void>) => answers.push(ended);
+    await answerChat(halod, { user: USER, body: JSON.parse(init!.body as string), waitUntil }, generate);
+    return new Response();
+  };
+  const login = (user: string, channels: Channels = [`${chatPrefix(user)}*`]) => {
+    const client = connect(node.url, { getToken: () => createToken({ user, secret, channels }) });
+    t.teardown(() => client.close());
+    return client;
+  };
+  const openTab = ({ messages = [], client = login(USER), ...options }: TabOptions = {}) => {
+    const transport = new HalodChatTransport({ client, fetch: route, ...options });
+    const finished: UIMessage[] = [];
+    const chat = new Chat({ id: 'one', messages, transport, onFinish: ({ message }) => finished.push(message) });
+    const leave = transport.follow(chat);
+    t.teardown(leave);
+    return Object.assign(chat, { finished, leave, comeBack: () => t.teardown(transport.follow(chat)) });
+  };
+  return { node, halod, requests, answers, route, login, openTab };
+}
+
+const ENDINGS = ['stop', 'error', 'silence', 'hang'] as const;
+
+/** Says "Half", and then ends in the given way. */
+function modelThatEnds(ending: (typeof ENDINGS)[number]): MockLanguageModelV3 {
+  return new MockLanguageModelV3({
+    doStream: async ({ abortSignal }) => ({
+      stream: new ReadableStream({
+        start(parts) {
+          abortSignal?.throwIfAborted();
+          parts.enqueue({ type: 'text-start', id: 't' });
+          parts.enqueue({ type: 'text-delta', id: 't', delta: 'Half' });
+          if (ending === 'hang') return abortSignal!.addEventListener('abort', () => parts.error(abortSignal!.reason));
+          const usage = { inputTokens: {}, outputTokens: {} } as never;
+          if (ending !== 'silence')
+            parts.enqueue({ type: 'finish', finishReason: { unified: ending, raw: ending }, usage });
+          parts.close();
+        },
+      }),
+    }),
+  });
+}
+
+const wholeAnswer = () => streamText({ model: modelThatEnds('stop'), prompt: 'Hi' }).toUIMessageStream();
+const textsOf = (messages: UIMessage[]): string[] =>
+  messages.map(({ parts }) => parts.map((part) => (part.type === 'text' ? part.text : '')).join(''));
+
+test('a page that opens after 20,000 chunks and 3 MB gets them all, with the default history', async (t) => {
+  t.timeout(600_000);
+  const words = Array.from({ length: 20_000 }, (_, i) => `${i} `);
+  const data = '語😀"語\n語'.repeat(200_000);
+  const { openTab } = await setUp(t, () =>
+    createUIMessageStream({
+      async execute({ writer }) {
+        writer.write({ type: 'text-start', id: 't' });
+        for (const [i, delta] of words.entries()) {
+          writer.write({ type: 'text-delta', id: 't', delta });
+          // slow enough for more messages than one channel keeps
+          if (i % 18 === 0) await sleep(42);
+        }
+        writer.write({ type: 'data-large', data });
+      },
+    }),
+  );
+  const early = openTab();
+  await early.sendMessage({ text: 'Count' });
+  const late = openTab();
+  await until(() => late.finished.length > 0);
+  for (const { error, messages } of [early, late]) {
+    t.is(error, undefined);
+    t.true(textsOf(messages).join() === `Count,${words.join('')}`);
+    t.true(messages[1]!.parts.some((part) => 'data' in part && part.data === data));
+  }
+});
+
+for (const ending of ENDINGS) {
+  const isWhole = ending === 'stop';
+  const call = { model: modelThatEnds(ending), prompt: 'Hi', ...(ending === 'hang' && { timeout: 500 }) };
+
+  test(`an answer that ends with ${ending} ${isWhole ? 'is done' : 'fails'}, also after a reload`, async (t) => {
+    const { openTab } = await setUp(t, (abortSignal) => streamText({ ...call, abortSignal }).toUIMessageStream());
+    const tab = openTab();
+    await tab.sendMessage({ text: 'Hi' });
+    const reloaded = openTab({ messages: isWhole ? [] : tab.messages });
+    await until(() => reloaded.finished.length > 0);
+    for (const { status } of [tab, reloaded]) t.is(status, isWhole ? 'ready' : 'error');
+    t.deepEqual(reloaded.messages, tab.messages);
+  });
+
+  test(`in the recipe for plain text, an answer that ends with ${ending} ${isWhole ? 'is done' : 'fails'}`, async (t) => {
+    for (const path of ['docs/streams.md', 'examples/answers/worker.ts']) {
+      const [recipe] = /^function tokensOf.*?^}/ms.exec(await readFile(join(ROOT, path), 'utf8'))!;
+      const { code } = await transform(recipe, { loader: 'ts' });
+      const run = new Function('streamText', 'model', `${code}; return tokensOf()`);
+      const piped = run((options: object) => streamText({ ...options, ...call })).pipeTo(new WritableStream());
+      await (isWhole ? t.notThrowsAsync(piped) : t.throwsAsync(piped, { message: /cut off|has failed/ }));
+    }
+  });
+}
+
+test('only its user reads or stops an answer, and the server then saves the text so far', async (t) => {
+  const saved: unknown[] = [];
+  const { node, openTab, login, answers } = await setUp(t, (abortSignal) =>
+    streamText({ model: modelThatEnds('hang'), prompt: 'Hi', abortSignal }).toUIMessageStream({
+      onFinish: ({ isAborted, messages }) => void saved.push(isAborted, ...textsOf(messages)),
+    }),
+  );
+  const [asking, watching] = [openTab(), openTab()];
+  const asked = asking.sendMessage({ text: 'Hi' });
+  await until(() => textsOf(watching.messages)[1] === 'Half');
+  asking.leave();
+  await asked;
+
+  const chat = `${chatPrefix(USER)}chat:one`;
+  const { answer } = (await node.history(chat)).messages[0]!.data as { answer: string };
+  for (const other of ['a', '*', 'a%3Ab'].map((user) => login(user))) {
+    for (const channel of [chat, `${chatPrefix(USER)}answer:${answer}:0`]) {
+      await t.throwsAsync(other.history(channel), { code: 'forbidden' });
+      await t.throwsAsync(other.publish(channel, 'stopped', { end: 'error' }), { code: 'forbidden' });
+    }
+  }
+  t.is(watching.status, 'streaming');
+  await watching.stop();
+  await Promise.all(answers);
+  t.deepEqual(saved, [true, 'Half']);
+});
+
+test('no question is sent if users could read or stop the chats of others', async (t) => {
+  const { node, openTab, login, requests } = await setUp(t, wholeAnswer);
+  const own = [`${chatPrefix(USER)}*`];
+  for (const channels of [['*'], { sub: ['ai:*'], pub: own }, { sub: own, pub: ['ai:*'] }]) {
+    const tab = openTab({ client: login(USER, channels) });
+    await tab.sendMessage({ text: 'A secret' });
+    t.regex(tab.error!.message, /reach each other's chats/);
+  }
+  t.is(requests.length, 0);
+  t.is(node.stats.refusedChannels, 0, 'the check does not alarm operators');
+});
+
+test('a stop during the request cancels the model, even if the writer is some segments ahead', async (t) => {
+  let signal: AbortSignal | undefined;
+  const { node, openTab, route } = await setUp(t, (abortSignal) => {
+    signal = abortSignal;
+    return new ReadableStream<UIMessageChunk>({
+      start: (chunks) => chunks.enqueue({ type: 'data-large', data: 'x'.repeat(600_000) }),
+    });
+  });
+  let isAhead = false;
+  node.subscribe({ match: 'ai:*:2' }, { after: 'start' }).on('message', () => (isAhead = true));
+  const tab = openTab({
+    fetch: async (url, init) => {
+      await tab.stop();
+      const response = await route(url, init);
+      await until(() => isAhead);
+      return response;
+    },
+  });
+  await tab.sendMessage({ text: 'Hi' });
+  await until(() => signal?.aborted === true);
+  t.is(tab.status, 'ready');
+});
+
+test('a saved answer is not replayed, and a custom request reaches the route and the other tab', async (t) => {
+  const { openTab, requests } = await setUp(t, wholeAnswer);
+  const tab = openTab({
+    headers: { 'x-app': '1' },
+    body: { a: 1 },
+    prepareSendMessagesRequest: ({ body }) => ({ body: { ...body } }),
+  });
+  await tab.sendMessage({ text: 'First' }, { body: { b: 2 } });
+  t.like(requests[0]!.headers, { 'x-app': '1' });
+  t.like(JSON.parse(requests[0]!.body as string), { a: 1, b: 2, messages: undefined });
+
+  const reloaded = openTab({ messages: tab.messages });
+  await reloaded.sendMessage({ text: 'Second' });
+  await until(() => tab.finished.length === 2);
+  await tab.sendMessage({ text: 'Edited', messageId: tab.messages[2]!.id });
+  await until(() => reloaded.finished.at(-1)!.id === tab.lastMessage!.id);
+  t.deepEqual(textsOf(reloaded.messages), ['First', 'Half', 'Edited', 'Half']);
+  t.is(reloaded.finished.length, 2);
+});
+
+/** Hides a tab in the middle of an answer. Another tab sees the rest, and asks twice more. */
+async function hideDuringAnswer(t: ExecutionContext, options?: GivenOptions) {
+  let isHidden = false;
+  const generate = () =>
+    createUIMessageStream({
+      async execute({ writer }) {
+        writer.write({ type: 'start' });
+        writer.write({ type: 'text-start', id: 't' });
+        writer.write({ type: 'text-delta', id: 't', delta: 'Half' });
+        await until(() => isHidden);
+        writer.write({ type: 'text-delta', id: 't', delta: ' and half' });
+        writer.write({ type: 'finish' });
+      },
+    });
+  const { openTab, requests } = await setUp(t, generate, options);
+  const [hidden, other] = [openTab(), openTab()];
+  const asked = other.sendMessage({ text: 'First' });
+  await until(() => [hidden, other].every(({ messages }) => textsOf(messages)[1] === 'Half'));
+  hidden.leave();
+  await hidden.stop();
+  isHidden = true;
+  await asked;
+  for (const text of ['Second', 'Third']) await other.sendMessage({ text });
+  return { openTab, requests, hidden, other };
+}
+
+test('a page that was hidden, or opens with old messages, gets all that it has missed', async (t) => {
+  const { openTab, hidden, other } = await hideDuringAnswer(t);
+  hidden.comeBack();
+  for (const tab of [hidden, openTab({ messages: other.messages.slice(0, 2) })]) {
+    await until(() => tab.finished.at(-1)?.id === other.lastMessage!.id);
+    t.deepEqual(textsOf(tab.messages), textsOf(other.messages));
+  }
+  hidden.comeBack();
+  await hidden.sendMessage({ text: 'Fourth' });
+  t.is(hidden.finished.length, 5, 'whole answers are not replayed');
+});
+
+for (const kind of ['chat', 'answer']) {
+  test(`a page that was hidden fails and asks nothing if the start of the ${kind} has expired`, async (t) => {
+    const { requests, hidden } = await hideDuringAnswer(t, { channels: { [`ai:*:${kind}:*`]: { history: 2 } } });
+    hidden.comeBack();
+    await until(() => /reload the page/.test(`${hidden.error}`));
+    await hidden.sendMessage({ text: 'Fourth' });
+    t.is(hidden.status, 'error');
+    t.is(requests.length, 3);
+  });
+}
+
+test.serial('a shutdown that interrupts an answer waits until the app has saved it', async (t) => {
+  const node = await startNode(t);
+  let saved: string[] = [];
+  const body = { messages: [{ id: 'm', role: 'user', parts: [] }], halod: { id: 'r', chat: 'one', turn: 'r' } };
+  await answerChat(node, { user: USER, body }, (abortSignal) =>
+    streamText({ model: modelThatEnds('hang'), prompt: 'Hi', abortSignal }).toUIMessageStream({
+      async onFinish({ messages }) {
+        await sleep(50);
+        saved = textsOf(messages);
+      },
+    }),
+  );
+  await node.close();
+  t.deepEqual(saved, ['Half']);
+});
+
+test('a request that arrives twice calls the model once', async (t) => {
+  const { openTab, route, answers } = await setUp(t, wholeAnswer);
+  const tab = openTab({ fetch: async (url, init) => (await Promise.all([route(url, init), route(url, init)]))[0] });
+  await tab.sendMessage({ text: 'Hi' });
+  t.deepEqual(textsOf(tab.messages), ['Hi', 'Half']);
+  t.is(answers.length, 1);
+});
+
+test('a refused request and mistakes in the setup give errors that say why', async (t) => {
+  const { halod, openTab } = await setUp(t, wholeAnswer);
+  const unfollowed = openTab();
+  unfollowed.leave();
+  for (const [tab, message] of [
+    [unfollowed, /transport.follow/],
+    [openTab({ fetch: async () => new Response('No credit', { status: 402 }) }), /No credit/],
+    [openTab({ fetch: async () => new Response() }), /awaits answerChat/],
+  ] as const) {
+    await tab.sendMessage({ text: 'Hi' });
+    t.regex(tab.error!.message, message);
+  }
+  await t.throwsAsync(answerChat(halod, { user: '', body: {} }, wholeAnswer), { message: /logged-in user/ });
+  for (const body of [undefined, { messages: [] }, { halod: 1 }])
+    await t.throwsAsync(answerChat(halod, { user: USER, body }, wholeAnswer), { message: /whole parsed body/ });
+});

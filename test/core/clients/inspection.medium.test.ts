@@ -1,0 +1,110 @@
+/** An operator's questions to a large or damaged cluster, in virtual time. */
+import test from 'ava';
+import { COST_PER_SHARE, COST_PER_TURN } from '../../../lib/core/runtime/slices.js';
+import { UserLog } from '../../../lib/node/access/logs/user-log.js';
+import { Stats } from '../../../lib/node/process/stats.js';
+import { Inspector } from '../../../lib/node/services/inspection/inspector.js';
+import { answerQuestion } from '../../../lib/node/services/inspection/questions.js';
+import { Trend } from '../../../lib/node/services/inspection/trend.js';
+import { TestCluster, type TestNode } from '../cluster.js';
+
+function threeNodes() {
+  const cluster = new TestCluster();
+  const now = (): number => cluster.now;
+  const trend = new Trend(new Stats(), () => ({ core: nodes[0].core, now }));
+  const errors: unknown[] = [];
+  /** What the questions have cost: by node in its current turn, in the longest turn, and in all. */
+  const cost = { ofTurn: new Map<string, number>(), longestTurn: 0, total: 0 };
+  cluster.onInspect = function* (core, question) {
+    const work = answerQuestion(question, { core, trend, userLog: new UserLog() }, (error) => errors.push(error));
+    for (let step = work.next(); ; step = work.next()) {
+      if (step.done) return step.value;
+      cost.ofTurn.set(core.id, step.value + (cost.ofTurn.get(core.id) ?? 0));
+      cost.longestTurn = Math.max(cost.longestTurn, cost.ofTurn.get(core.id)!);
+      cost.total += step.value;
+      yield step.value;
+    }
+  };
+  cluster.onOutput = ({ core }, frame) => void (frame === null && cost.ofTurn.delete(core.id));
+  cluster.startAll(3);
+  const nodes = cluster.nodes as [TestNode, TestNode, TestNode];
+  const ask = async <T>(question: (inspector: Inspector) => Promise<T>): Promise<T> => {
+    let isDone = false;
+    const answer = question(new Inspector({ core: nodes[0].core, trend, now })).finally(() => {
+      isDone = true;
+    });
+    for (let ms = 0; !isDone && ms < 10_000; ms += 10) await Promise.resolve(cluster.run(10));
+    return answer;
+  };
+  const read = (node: TestNode, user: string, channel: string): void => {
+    const { session } = cluster.connect(node, user, { relay: true });
+    session.onMessage({ type: 'subscribe', channel }, cluster.now);
+  };
+  return { cluster, nodes, ask, read, cost, errors };
+}
+
+test('no turn grows with the number of channels or users', async (t) => {
+  const { cluster, nodes, ask, read, cost } = threeNodes();
+  for (let i = 0; i < 20_000; i++) {
+    cluster.publish(nodes[i % 3]!, `room:${i}`, i === 777 ? 'x'.repeat(999) : 1);
+    if (i % 4 === 0) read(nodes[i % 3]!, `user${i}`, i % 400 === 0 ? 'hall' : `room:${i}`);
+    if (i % 500 === 0) cluster.run(50);
+  }
+  cluster.run(1_000);
+  t.like(await ask((all) => all.channels({ sort: 'bytes' })), { channels: [{ channel: 'room:777' }], total: 20_001 });
+  t.like(await ask((all) => all.channels({ sort: 'readers' })), { channels: [{ channel: 'hall', readers: 50 }] });
+  t.is((await ask((all) => all.users({ limit: 5_000 }))).users.length, 1_000);
+  t.like(await ask((all) => all.why('user0', 'hall')), { reason: 'nothing-published', missing: [] });
+  t.log(cost.longestTurn, cost.total);
+  t.true(cost.total > 100 * COST_PER_TURN);
+  t.true(cost.longestTurn < COST_PER_TURN + 3 * COST_PER_SHARE);
+});
+
+test('the rate is the mean of the last ten seconds, for stored and for ephemeral messages', async (t) => {
+  const { cluster, nodes, ask } = threeNodes();
+  const rates = async () => (await ask((all) => all.channels({}))).channels.map(({ rate }) => Math.round(rate));
+  for (let i = 0; i < 250; i++) {
+    cluster.publish(nodes[1], 'a', i);
+    for (const node of nodes) cluster.publish(node, 'b', i, undefined, 'ephemeral');
+    cluster.run(100);
+  }
+  t.deepEqual(await rates(), [10, 30]);
+  cluster.run(20_000);
+  t.deepEqual(await rates(), [0]);
+});
+
+test('an answer names the nodes that it lacks, and has the share of the others', async (t) => {
+  const { cluster, nodes, ask, read } = threeNodes();
+  for (const node of nodes) read(node, 'bob', 'room');
+  cluster.run(100);
+  nodes[0].core.onLinkUp(nodes[1].core.id, nodes[1].core.generation, cluster.now, undefined, 2);
+  cluster.cut(nodes[0], nodes[2]);
+  const { users, missing } = await ask((all) => all.users({}));
+  t.like(users, [{ user: 'bob', connections: 1 }]);
+  t.deepEqual(missing, [
+    { node: nodes[1].core.id, why: 'not-upgraded' },
+    { node: nodes[2].core.id, why: 'silent' },
+  ]);
+  t.regex((await ask((all) => all.why('ann', 'room'))).message, /\(without an answer from .*, .*\)\.$/);
+});
+
+test('a question that a node cannot read makes it missing, and harms no node', (t) => {
+  const { cluster, nodes, errors } = threeNodes();
+  for (const question of ['["groups",1]', '["toString"]', '["rankChannels",null]', '{']) {
+    nodes[0].core.inspect(question, [], (result) => t.is(result.ok && result.value.missing.size, 3), cluster.now);
+    cluster.run(100);
+  }
+  t.is(errors.length, 6);
+});
+
+test('the log of users stays small whatever clients do, and one user cannot push out another', (t) => {
+  const log = new UserLog();
+  const refuse = (user: string, channel: string): void =>
+    log.onRefusal(user, 'subscribe', channel, { code: 'forbidden', message: 'no' });
+  refuse('ann', 'x'.repeat(1_000_000));
+  for (let i = 0; i < 20_000; i++) refuse('eve', `room:${i}`);
+  t.is(log.eventsOf('eve').length, 10);
+  t.is(log.eventsOf('ann')[0]!.channel.length, 401);
+  for (let i = 0; i < 50_000; i++) refuse(`user${i % 9_000}`, `room:${i}`);
+  t.true([...log.events()].flat().length <= 4_020);
+});

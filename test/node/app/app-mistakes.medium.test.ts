@@ -1,0 +1,69 @@
+/** Warnings and errors for common mistakes that would otherwise go unnoticed. */
+import { once } from 'node:events';
+import test, { type ExecutionContext } from 'ava';
+import { createNode } from '../../../lib/index.js';
+import { hiddenRules } from '../../../lib/node/lifecycle/hidden-rules.js';
+import { startNode } from '../running.js';
+
+function nextLogLine(t: ExecutionContext): Promise<string> {
+  const { warn } = console;
+  t.teardown(() => Object.assign(console, { warn }));
+  return new Promise((resolve) => {
+    console.warn = (_, text) => resolve(text);
+  });
+}
+
+test.serial('deleteHistory with the id of a message names the right method', async (t) => {
+  const node = await startNode(t);
+  const line = nextLogLine(t);
+  const deleteHistory: (channel: string, id: string) => Promise<void> = node.deleteHistory.bind(node);
+  await deleteHistory('room', 'an id');
+  t.regex(await line, /call deleteMessage/);
+});
+
+test('editing an edit fails with the id of the original message', async (t) => {
+  const node = await startNode(t);
+  const { id } = await node.publish('room', 'helo');
+  const edit = await node.publish('room', 'hello', { replaces: id });
+  await t.throwsAsync(node.publish('room', 'hi', { replaces: edit.id }), {
+    code: 'not-found',
+    message: `this is the id of an edit; edit its message, ${id}`,
+  });
+});
+
+test('only a rule that an earlier one hides completely gets a warning', (t) => {
+  const rule = { history: 1 };
+  t.deepEqual(hiddenRules({ 'a:b*': rule, 'a:*': rule, '*b': rule, '*': rule }), []);
+  t.deepEqual(hiddenRules({ 'a:*': rule, 'a:b*': rule }), [
+    '--channels: the rule for a:b* never applies, because a:* comes first; put it before that',
+  ]);
+});
+
+test('a schema that is hidden, or given in place of a rule, is reported', async (t) => {
+  const schema = { '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => ({ value }) } } as const;
+  t.regex(hiddenRules({ '*': { history: 1 }, 'a:*': { schema } }).join(), /a:\* never applies/);
+  await t.throwsAsync(createNode({ port: 0, channels: { a: schema } } as object), { message: /as \{ schema: / });
+});
+
+test.serial('a node gives that warning when it starts', async (t) => {
+  const warning = once(process, 'warning');
+  const node = await createNode({ port: 0, channels: { '*': { history: 5 }, 'a:*': { keyAge: '1s' } } });
+  t.teardown(() => node.close({ drain: false }));
+  t.regex((await warning)[0].message, /the rule for a:\* never applies/);
+});
+
+test.serial('a misplaced keyAge gets a hint about where it belongs', async (t) => {
+  await t.throwsAsync(createNode({ port: 0, keyAge: '1s' } as object), { message: /channels: \{ '\*'/ });
+  const line = nextLogLine(t);
+  await (await startNode(t)).publish('room', 1, { key: 'k', keyAge: '1s' } as object);
+  t.regex(await line, /keyAge is ignored; .* option channels/);
+});
+
+test.serial('a pattern whose deletions wait behind a message says so', async (t) => {
+  const node = await startNode(t);
+  const line = nextLogLine(t);
+  const pattern = node.subscribe({ match: 'order:*' }).on('deleted', () => undefined);
+  await once(pattern, 'subscribed');
+  await node.publish('order:1', 1);
+  t.regex(await line, /^order:\*: the event deleted waits/);
+});

@@ -1,0 +1,48 @@
+/** Presence for clients that use streams or polls without halod's client. */
+import test from 'ava';
+import { call, startNode, TestSocket, TestStream, until } from '../../running.js';
+
+test('a stream with ?presence=1 begins with the present users, followed by changes', async (t) => {
+  const node = await startNode(t);
+  await new TestSocket(t, `${node.url}/v1/ws?user=alice&channel=room`).opened();
+  const stream = await TestStream.open(t, `${node.url}/v1/subscribe?channel=room&presence=1`);
+  const firstData = async (event: string) => {
+    await until(() => stream.events.some((each) => each.event === event), event);
+    return stream.events.find((each) => each.event === event)!.data;
+  };
+  // the stream itself is the anonymous reader
+  t.like(await firstData('members'), { channel: 'room', members: [{ user: 'alice' }], count: 1, anonymous: 1 });
+  await new TestSocket(t, `${node.url}/v1/ws?user=bob&channel=room`).opened();
+  t.like(await firstData('members-changed'), { channel: 'room', joined: [{ user: 'bob' }], left: [], count: 2 });
+});
+
+test('a poll returns the present users, and the next poll waits until they change', async (t) => {
+  const node = await startNode(t);
+  const poll = (request: object, after: string) => {
+    const presence = encodeURIComponent(JSON.stringify({ room: request }));
+    return call(
+      node,
+      `/v1/poll?user=alice&channel=room&wait=20&presence=${presence}&after=${encodeURIComponent(after)}`,
+    );
+  };
+  const state = { status: 'online' };
+  let answer = (await poll({ state }, 'now')).body;
+  t.like(answer.presence[0], { type: 'members', members: [{ user: 'alice', state }] });
+  // right after the node's start, its list may be incomplete; then the next poll returns the complete one
+  while (!answer.presence[0].complete) {
+    answer = (await poll({ state, known: answer.presence[0].version }, answer.position)).body;
+  }
+  const waiting = poll({ state, known: answer.presence[0].version }, answer.position);
+  await until(() => node.stats.polls === 1);
+  await new TestSocket(t, `${node.url}/v1/ws?user=bob&channel=room`).opened();
+  t.like((await waiting).body.presence[0], { type: 'members-changed', joined: [{ user: 'bob' }] });
+});
+
+test('an invalid `presence` parameter is refused', async (t) => {
+  const node = await startNode(t);
+  for (const presence of ['yes', '[1]', '{"room":7}', '{"room":{"known":7}}']) {
+    const { status, body } = await call(node, `/v1/poll?channel=room&wait=0&presence=${encodeURIComponent(presence)}`);
+    t.is(status, 400, presence);
+    t.is(body.error.code, 'bad-request');
+  }
+});

@@ -1,0 +1,27 @@
+/** An app with `handleSignals`. Its arguments are the name of its own signal handler, and further options as JSON. */
+import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { createNode } from '../../../../lib/node/create-node.js';
+
+const [handler, options] = process.argv.slice(2) as [string, string];
+// a request lasts until the test ends its body
+const server = createServer(async (request, response) => {
+  // once the node has closed, the dials of its peers arrive here too
+  if (request.url !== '/') return void response.writeHead(404).end();
+  response.flushHeaders();
+  await node.publish('notes', await text(request));
+  response.end('stored');
+}).listen(0, '127.0.0.1');
+
+const HANDLERS: Readonly<Record<string, () => unknown>> = {
+  'exits at once': () => process.exit(7),
+  'closes the server': () => server.close(() => process.exit(7)),
+  'cleans up after the node': () => node.close().then(() => setTimeout(() => process.exit(7), 100)),
+  'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
+  'only stops its timer': () => clearInterval(timer),
+};
+const timer = setInterval(() => undefined, 60_000);
+if (handler in HANDLERS) process.once('SIGTERM', HANDLERS[handler]!);
+
+const node = await createNode({ server, handleSignals: true, ...JSON.parse(options) });
+console.log(node.url);

@@ -1,0 +1,99 @@
+/** `handleSignals`, in real processes. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { fileURLToPath } from 'node:url';
+import test, { type ExecutionContext } from 'ava';
+import type { GivenOptions } from '../../../../lib/config/options.js';
+import type { Node } from '../../../../lib/node/node.js';
+import { startNode, until, within } from '../../running.js';
+
+const APP = fileURLToPath(new URL('signalled-app.js', import.meta.url));
+/** The time limit is longer than any wait of the tests, and the preset tolerates a busy machine. */
+const OPTIONS: GivenOptions = { slots: 64, preset: 'wan', drainTimeoutMs: 100_000 };
+
+async function startApp(t: ExecutionContext, handler = 'none', options: GivenOptions = {}) {
+  const child = spawn(process.execPath, [APP, handler, JSON.stringify({ ...OPTIONS, ...options })]);
+  t.teardown(() => child.kill('SIGKILL'));
+  let stderr = '';
+  child.stderr.on('data', (chunk) => (stderr += chunk));
+  const closed = once(child, 'close');
+  const url = String(await once(child.stdout, 'data')).trim();
+  return { child, url, stderr: () => stderr, exitCode: async () => (await within(closed, 'the exit'))[0] };
+}
+
+/** Resolves once the app has the request, with a function that finishes it. */
+async function beginRequest(url: string, method = 'POST', accept = '*/*'): Promise<() => Promise<string>> {
+  const headers = { accept, 'transfer-encoding': 'chunked' };
+  const sent = request(new URL('/', url), { method, headers, agent: false }).on('error', () => undefined);
+  sent.write('note');
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  return () => {
+    sent.end();
+    return text(response);
+  };
+}
+
+const hasMember = (node: Node, state: string): boolean => node.core.cluster().nodes.some((n) => n.state === state);
+
+for (const [handler, code] of [
+  ['is missing', 0],
+  ['exits at once', 7],
+  ['closes the server', 7],
+  ['cleans up after the node', 7],
+  ['raises the signal again', 0],
+  ['only stops its timer', 0],
+] as const) {
+  test(`if the app's handler ${handler}, a request finishes during the handover, and the process ends`, async (t) => {
+    const app = await startApp(t, handler);
+    const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+    const finish = await beginRequest(app.url);
+    app.child.kill('SIGTERM');
+    await until(() => hasMember(peer, 'draining'), 'the handover');
+    t.is(await finish(), 'stored');
+    t.is(await app.exitCode(), code, app.stderr());
+    t.false(hasMember(peer, 'failed'));
+    t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
+    t.notRegex(app.stderr(), /last copy/);
+  });
+}
+
+test('a lone node waits for no event stream, and prints that it discards its data', async (t) => {
+  const app = await startApp(t);
+  await (await beginRequest(app.url))();
+  await beginRequest(app.url, 'GET', 'text/event-stream');
+  app.child.kill('SIGINT');
+  t.is(await app.exitCode(), 0);
+  t.regex(app.stderr(), /last copy/);
+});
+
+test('a request that hangs does not keep the process beyond the time limit', async (t) => {
+  const app = await startApp(t, 'none', { drainTimeoutMs: 100 });
+  await beginRequest(app.url);
+  app.child.kill('SIGTERM');
+  t.is(await app.exitCode(), 0);
+});
+
+test('a second Ctrl-C ends the process', async (t) => {
+  const app = await startApp(t);
+  await beginRequest(app.url);
+  const keystrokes = setInterval(() => app.child.kill('SIGINT'), 400);
+  t.teardown(() => clearInterval(keystrokes));
+  await app.exitCode();
+  // a further keystroke may hit the process while it exits
+  t.true(app.child.exitCode === 130 || app.child.signalCode === 'SIGINT');
+});
+
+test('a node whose only peer has just left waits for a successor', async (t) => {
+  const app = await startApp(t);
+  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+  await peer.publish('doc', 'kept', { key: 'title' });
+  await peer.close();
+  await (await beginRequest(app.url))();
+  app.child.kill('SIGTERM');
+  await until(() => app.stderr().includes('to take over its data'), 'the wait');
+  const successor = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+  t.is(await app.exitCode(), 0);
+  t.is((await successor.channelState('doc')).get('title'), 'kept');
+});

@@ -1,0 +1,171 @@
+/** Real nodes whose seeds and URLs lead to strangers, to several nodes, or nowhere: each gets a cluster, or a reason. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo, Server } from 'node:net';
+import test, { type ExecutionContext } from 'ava';
+import { WebSocket, WebSocketServer } from 'ws';
+import { freePort } from '../../../../bench/harness/servers.js';
+import { connect } from '../../../../lib/client/index.js';
+import type { Node } from '../../../../lib/index.js';
+import { peerUrlOf } from '../../../../lib/node/peers/links/addresses.js';
+import { withOptionNames } from '../../../../lib/node/process/warnings.js';
+import {
+  compareSettings,
+  encodeFirstHello,
+  isOtherRelease,
+  refusalOfOtherHello,
+  refusalReason,
+} from '../../../../lib/wire/peer/handshake.js';
+import { balance } from '../../balancer.js';
+import { startNode, until } from '../../running.js';
+import { startWithoutWaiting } from '../../starting.js';
+
+async function listen(t: ExecutionContext, server: Server): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void server.close());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** The URL of a server that accepts any WebSocket. */
+function webSocketServer(t: ExecutionContext, onConnection: (socket: WebSocket) => void): Promise<string> {
+  const server = createServer();
+  new WebSocketServer({ server }).on('connection', (socket) => onConnection(socket.on('error', () => undefined)));
+  return listen(t, server);
+}
+
+/** A URL at which no node answers. */
+const webServer = (t: ExecutionContext): Promise<string> =>
+  listen(
+    t,
+    createServer((_request, response) => void response.writeHead(404).end()),
+  );
+
+const helloOf = (version: number): Buffer =>
+  Buffer.concat([Buffer.from(`halod peer ${version}\n`), Buffer.alloc(64, 9)]);
+const portOf = (node: Node): number => Number(new URL(node.url).port);
+const aliveAt = (node: Node): number => node.core.cluster().nodes.filter(({ state }) => state === 'alive').length;
+
+function warningsOf(node: Node): string[] {
+  const warnings: string[] = [];
+  node.on('warning', (text) => warnings.push(text));
+  return warnings;
+}
+
+async function warned(warnings: readonly string[], pattern: RegExp): Promise<string> {
+  await until(() => warnings.some((text) => pattern.test(text)), String(pattern));
+  return warnings.find((text) => pattern.test(text))!;
+}
+
+test('servers that are not nodes do not keep a node with `bootstrap` from starting', async (t) => {
+  const web = await webServer(t);
+  const echo = await webSocketServer(t, (socket) => socket.on('message', (data) => socket.send(data)));
+  const chatty = await webSocketServer(t, (socket) => socket.send('welcome'));
+  const { node, warnings } = startWithoutWaiting(t, { seeds: [web, echo, chatty], bootstrap: true });
+  t.true((await warned(warnings, /HTTP 404: no node serves there/)).startsWith(web));
+  await until(() => node.state === 'serving');
+  t.false(warnings.some((text) => text.includes('release')));
+});
+
+for (const [release, onConnection, name] of [
+  ['0.1.0', (socket: WebSocket) => socket.once('message', () => socket.send(helloOf(1))), /runs halod 0\.1\.0/],
+  ['a later release', (socket: WebSocket) => socket.send(helloOf(3)), /runs a later release of halod \(handshake 3/],
+] as const) {
+  test(`a seed that runs ${release} is named, and no second cluster is started or advised`, async (t) => {
+    const seed = await webSocketServer(t, onConnection);
+    const { node, warnings } = startWithoutWaiting(t, { seeds: [seed], bootstrap: true });
+    t.true((await warned(warnings, name)).startsWith(seed));
+    await warned(warnings, /waits for the other nodes/);
+    t.is(node.state, 'joining');
+    t.false(warnings.some((text) => text.includes('bootstrap')));
+  });
+}
+
+test('a node that 0.1.0 connects to says so', async (t) => {
+  const node = await startNode(t);
+  const warnings = warningsOf(node);
+  const socket = new WebSocket(peerUrlOf(node.url));
+  socket.on('open', () => socket.send(helloOf(1)));
+  t.regex(await warned(warnings, /runs halod 0\.1\.0/), /stop all nodes/);
+});
+
+test('a node does not take the question whether it runs 0.1.0 for a node of that release', (t) => {
+  t.is(refusalOfOtherHello(encodeFirstHello(new Uint8Array(32))), null);
+  t.not(refusalOfOtherHello(helloOf(1)), null);
+});
+
+test('releases without a common protocol are both named, within the length of a close reason', (t) => {
+  const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
+  const own = { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.2' };
+  const refusal = compareSettings(own, { ...settings, wire: 4, oldestWire: 3, release: '3.0.0' })!;
+  t.true(isOtherRelease(refusal));
+  t.is(
+    refusalReason(refusal),
+    'differs: the other node runs 1.0.0-rc.2 (protocol 1), this one 3.0.0 (protocol 4); upgrade one release at a time',
+  );
+});
+
+test('nodes that advertise one load balancer and have it as their seed form a cluster, and warn', async (t) => {
+  const ports: number[] = [];
+  const { url } = await balance(t, ports);
+  for (let i = 0; i < 3; i++) ports.push(await freePort());
+  const started = ports.map((port) => startWithoutWaiting(t, { port, advertise: url, seeds: [url], relay: true }));
+  for (const { warnings } of started) t.regex(await warned(warnings, /another node has the URL/), /--advertise/);
+  await until(() => started.every(({ node }) => node.state === 'serving' && aliveAt(node) === 3));
+  t.true((await started[0]!.node.publish('room', 1)).copies >= 2);
+});
+
+test('a node of another cluster at the address of a failed member stays apart, and both sides say why', async (t) => {
+  const first = await startNode(t);
+  const second = await startNode(t, { port: await freePort(), seeds: [first.url] });
+  await second.close({ drain: false });
+  const stranger = await startNode(t, { port: portOf(second) });
+  const [here, there] = [warningsOf(first), warningsOf(stranger)];
+  t.true((await warned(here, /unknown node/)).includes(stranger.url));
+  t.true((await warned(there, /looks for a former member/)).includes(first.url));
+  t.deepEqual([aliveAt(first), aliveAt(stranger)], [1, 1]);
+});
+
+test('a seed that leaves as planned causes no warning', async (t) => {
+  const seed = await startNode(t, { port: await freePort() });
+  const { node, warnings } = startWithoutWaiting(t, { seeds: [seed.url] });
+  await until(() => node.state === 'serving');
+  await seed.close();
+  let dials = 0;
+  const successor = createServer((_request, response) => {
+    dials++;
+    response.writeHead(404).end();
+  }).listen(portOf(seed), '127.0.0.1');
+  t.teardown(() => void successor.close());
+  await until(() => dials >= 2);
+  t.deepEqual(warnings, []);
+});
+
+test('a node that advertises the address of all interfaces is warned', async (t) => {
+  const { warnings } = startWithoutWaiting(t, { advertise: 'http://0.0.0.0:7400', insecure: true });
+  t.regex(await warned(warnings, /no other machine can connect/), /0\.0\.0\.0:7400/);
+});
+
+test('a client of a node that waits for its cluster learns why it gets nothing', async (t) => {
+  const { node } = startWithoutWaiting(t, { seeds: [await webServer(t)] });
+  await until(() => node.state === 'joining');
+  const client = connect(node.url);
+  t.teardown(() => client.close());
+  const errors: string[] = [];
+  client.on('error', ({ message }) => errors.push(message));
+  client.subscribe('room').on('message', () => undefined);
+  t.regex(await warned(errors, /waits/), /other nodes of its cluster/);
+});
+
+test('messages for an app name options as the app writes them', (t) => {
+  t.is(
+    withOptionNames('add --trust-proxy 10.0.0.1, a --seed and --history-age, not --unknown or a--host'),
+    'add `trustProxy` 10.0.0.1, a `seeds` and `historyAgeMs`, not --unknown or a--host',
+  );
+});
+
+test('a node of wire version 1 learns how to upgrade, within the length of a close reason', (t) => {
+  const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
+  const own = { ...settings, wire: 4, oldestWire: 2, release: '10.10.10-beta.10' };
+  const refusal = compareSettings(own, { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.1' })!;
+  t.regex(refusalReason(refusal), /; upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first$/);
+});

@@ -1,0 +1,21 @@
+/** Nodes that have lost their disks come back under new identities, and the old ones stay failed members for a while. */
+import test from 'ava';
+import { freePort } from '../../../../bench/harness/servers.js';
+import { startNode, until, untilSettled } from '../../running.js';
+
+test('a retry is answered at once although two former identities are failed members', async (t) => {
+  const first = await startNode(t);
+  const join = (port: number) => startNode(t, { port, seeds: [first.url] });
+  const others = [await join(await freePort()), await join(await freePort())];
+  await untilSettled([first, ...others]);
+  const channels = Array.from({ length: 9 }, (_, i) => `room:${i}`);
+  const setAll = () => Promise.all(channels.map((name) => first.publish(name, 1, { id: 'once', key: 'topic' })));
+  await setAll();
+  for (const [i, node] of others.entries()) {
+    await node.close({ drain: false });
+    await join(Number(new URL(node.url).port));
+    await until(() => first.core.channels.copies.failedMembers.length === i + 1, 'the old identity to fail');
+  }
+  await t.notThrowsAsync(setAll());
+  for (const name of channels) t.is((await first.history(name)).messages.length, 1);
+});

@@ -1,0 +1,27 @@
+/**
+ * The border between the two levels of promise in docs/guarantees.md. The rules of precision are suspended from the
+ * moment in which a second fault begins until both have ended. No rule of safety is.
+ */
+import type { Outage, Period } from './history.js';
+
+/** For 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
+const PATIENT_MS = 34_000;
+
+/** The periods of overlapping faults. `meetMs` is the time that nodes need to recover from a fault. */
+export function overlapsOf(outages: readonly Outage[], meetMs: number): Period[] {
+  // A jump of all clocks only stands for time that passes.
+  const faults = outages.filter(({ kind }) => kind !== 'suspended').sort((a, b) => a.from - b.from);
+  return faults.flatMap((second, i) =>
+    faults
+      .slice(0, i)
+      .filter((first) => first.partOf === undefined || first.partOf !== second.partOf)
+      .filter((first) => second.from <= first.to + recoveryMs(first, second, meetMs))
+      .map((first) => ({ from: second.from, to: Math.max(first.to, second.to) })),
+  );
+}
+
+function recoveryMs(first: Outage, second: Outage, meetMs: number): number {
+  if (first.kind === 'stalled' && second.kind === 'stalled') return PATIENT_MS;
+  // A rolling restart does not pause between its joins and drains.
+  return first.spared !== undefined && second.spared !== undefined ? 0 : meetMs;
+}

@@ -1,0 +1,73 @@
+/** Renders a `PageContent` with Svelte, which needs one build for the server and one for the page. */
+import { fileURLToPath } from 'node:url';
+import { build, type PluginBuild } from 'esbuild';
+import { compile } from 'svelte/compiler';
+import type { UiLibrary } from './library.js';
+
+const COMPONENTS: Record<string, string> = {
+  'Page.svelte': `
+    <script>
+      import Provider from 'Provider.svelte';
+      let { first } = $props();
+      let content = $state.raw(first);
+      export const update = (next) => (content = next);
+    </script>
+    {#key content.login}<Provider {...content} />{/key}`,
+  'Provider.svelte': `
+    <script>
+      import { provideHalod } from 'halod/svelte';
+      import Call from 'Call.svelte';
+      let { options, calls } = $props();
+      provideHalod(options);
+    </script>
+    {#each calls as call, i (call.hook + i)}<Call {...calls[i]} />{/each}`,
+  'Call.svelte': `
+    <script>
+      import * as hooks from 'halod/svelte';
+      let { hook, channel, second, text } = $props();
+      const result = hooks[hook](() => channel, hook === 'useMessages' ? second : () => second);
+    </script>
+    <p>{text(result)}</p>`,
+};
+
+const ENTRIES = {
+  server: `
+    import { render } from 'svelte/server';
+    export const renderOnServer = async (first) => render(Page, { props: { first } }).body;`,
+  client: `
+    import * as svelte from 'svelte';
+    export function hydrate(target, first) {
+      const page = svelte.hydrate(Page, { target, props: { first }, recover: false });
+      return { update: async (next) => svelte.flushSync(() => page.update(next)), unmount: () => svelte.unmount(page) };
+    }`,
+};
+
+async function load(generate: keyof typeof ENTRIES): Promise<Pick<UiLibrary, 'renderOnServer' | 'hydrate'>> {
+  const resolveDir = fileURLToPath(new URL('.', import.meta.url));
+  const output = new URL(`svelte-${generate}.mjs`, import.meta.url);
+  const setup = (plugin: PluginBuild): void => {
+    plugin.onResolve({ filter: /\.svelte$/ }, ({ path }) => ({ path, namespace: 'svelte' }));
+    plugin.onLoad({ filter: /./, namespace: 'svelte' }, ({ path }) => ({
+      contents: compile(COMPONENTS[path]!, { generate, filename: path, dev: true }).js.code,
+      resolveDir,
+    }));
+  };
+  await build({
+    stdin: { contents: `import Page from 'Page.svelte'; ${ENTRIES[generate]}`, resolveDir },
+    outfile: fileURLToPath(output),
+    bundle: true,
+    format: 'esm',
+    platform: generate === 'server' ? 'node' : 'browser',
+    conditions: ['development'],
+    external: ['halod/client'],
+    plugins: [{ name: 'svelte', setup }],
+  });
+  return import(output.href);
+}
+
+export const library: UiLibrary = {
+  name: 'Svelte',
+  canHide: false,
+  ...(await load('server')),
+  ...(await load('client')),
+};
