@@ -6,7 +6,9 @@ import { aliasText, nameText, signatureText, typeText } from './signatures.js';
 const GUIDES = {
   halod: '[the embedded node](../../node.md)',
   'halod/client': '[the client](../../client.md)',
-  'halod/react': '[React](../../react.md)',
+  'halod/react': '[React](../../components.md#react)',
+  'halod/vue': '[Vue](../../components.md#vue)',
+  'halod/svelte': '[Svelte](../../components.md#svelte)',
 };
 /** Facts that other pages generate from the code. */
 const SEE_ALSO = {
