@@ -149,7 +149,9 @@ async function startLoad(t: ExecutionContext, testbed: TortureTestbed): Promise<
 /** No node has taken a frame of the other release for a violation, or has failed to handle one. */
 async function assertNoAlarm(t: ExecutionContext, node: TortureNode): Promise<void> {
   // a stall or a slow fsync only says that this machine is busy
-  const alarms = node.log.filter((line) => /alarm/i.test(line) && !/stalled|fsync in .* has not finished/.test(line));
+  const alarms = node.log.filter(
+    (line) => /alarm/i.test(line) && !/stalled|fsync in .* has (not finished|taken)/.test(line),
+  );
   t.deepEqual(alarms, []);
   t.regex((await call(node, '/metrics')).body, /^halod_internal_errors_total 0$/m);
 }
