@@ -1,12 +1,15 @@
 /** Measures the free space and the duration of writes and fsyncs, and warns before they stop the node. */
 import { rmSync, type StatsFs, statfsSync } from 'node:fs';
 import { MiB } from '../../config/kinds.js';
+import { StallClock } from '../../core/runtime/stall-clock.js';
 import type { Stats } from '../process/stats.js';
 import { journalFile } from './directory.js';
 import { OpenFile } from './open-file.js';
 import { WritePace } from './write-pace.js';
 
 const SLOW_SYNC_MS = 2_000;
+/** Checks are a second apart. Beyond this time the process was blocked, and could not see an fsync end. */
+const PAUSE_MS_MAX = 1_250;
 const TEST_RECORD_BYTES = 4_096;
 const REPEAT_WARNING_AFTER_MS = { space: 10 * 60_000, sync: 60_000, write: 60_000 } as const;
 
@@ -28,6 +31,8 @@ export class DiskWatch {
   #usableBytes = Number.POSITIVE_INFINITY;
   /** The running fsyncs, the oldest first. They are objects because two may begin at the same time. */
   readonly #syncs = new Set<RunningSync>();
+  readonly #stalls = new StallClock();
+  readonly #timeWithoutStalls = this.#stalls.withoutStalls(PAUSE_MS_MAX);
   #writtenAtLastSync = 0;
   #isTesting = false;
   readonly #mayWarnAt = { space: 0, sync: 0, write: 0 };
@@ -48,7 +53,7 @@ export class DiskWatch {
   check(): void {
     const [oldest] = this.#syncs;
     if (oldest !== undefined) {
-      const ms = performance.now() - oldest.since;
+      const ms = this.#now() - oldest.since;
       // a running fsync counts once it has taken longer than the last one
       this.#stats.diskSyncMs = Math.max(this.#stats.diskSyncMs, ms);
       this.#warnIfSlow(ms, 'has not finished after');
@@ -98,7 +103,7 @@ export class DiskWatch {
   }
 
   async timeSync(sync: Promise<void>, details: Omit<RunningSync, 'since'> = {}): Promise<void> {
-    const running = { since: performance.now(), ...details };
+    const running = { since: this.#now(), ...details };
     this.#syncs.add(running);
     try {
       await sync;
@@ -106,8 +111,14 @@ export class DiskWatch {
       this.#syncs.delete(running);
       running.report?.('ended');
     }
-    this.#stats.diskSyncMs = performance.now() - running.since;
+    this.#stats.diskSyncMs = this.#now() - running.since;
     this.#warnIfSlow(this.#stats.diskSyncMs, 'has taken');
+  }
+
+  /** The clock that times fsyncs, so that a blocked app is not taken for a slow disk. */
+  #now(): number {
+    this.#stalls.onRunning(performance.now());
+    return this.#timeWithoutStalls();
   }
 
   #warnIfSlow(ms: number, verb: string): void {

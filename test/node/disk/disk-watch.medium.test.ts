@@ -36,6 +36,19 @@ test.serial('a running fsync counts in the metric, and is warned about once afte
   t.is(stats.diskSyncMs, 0);
 });
 
+test.serial('an fsync that ends while the process is blocked is not blamed on the disk', async (t) => {
+  let now = 0;
+  performance.now = () => now;
+  const stats = new Stats();
+  const watch = new DiskWatch(tmpdir(), () => 0, stats, t.fail);
+  const syncing = watch.timeSync(Promise.resolve());
+  watch.check();
+  now += 8_000;
+  watch.check();
+  await syncing;
+  t.true(stats.diskSyncMs < 2_000);
+});
+
 test.serial('five slow writes in a row cause one warning', (t) => {
   const warnings: string[] = [];
   const warn = (text: string) => warnings.push(text);
