@@ -8,7 +8,7 @@ import type { NodeOptions } from '../../config/options.js';
 import { joinedSecrets, type OptionSources, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
 import { coreOptions } from '../../node/lifecycle/core-options.js';
-import { hasPeers } from '../../node/lifecycle/shutdown/successors.js';
+import { announcesAbortedJoin } from '../../node/lifecycle/shutdown/successors.js';
 import type { Reloadable } from '../../node/lifecycle/starter.js';
 import { Node } from '../../node/node.js';
 import { type SeedRefusal, SHARED_IDENTITY_ADVICE } from '../../node/peers/links/link-warnings.js';
@@ -132,12 +132,7 @@ function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: numb
   }
 }
 
-/**
- * Announces that the node leaves, or its peers would count it as failed. A node with history on disk just exits, because
- * it has not handed that over, so its peers should expect it back.
- */
 async function abortJoin(node: Node): Promise<void> {
-  const isKnown = (node.state === 'joining' || node.state === 'serving') && hasPeers(node.core);
-  const hasHistory = (node.restored?.channels ?? 0) > 0;
-  if (isKnown && !hasHistory) await node.drain();
+  const hasCore = node.state === 'joining' || node.state === 'serving';
+  if (hasCore && announcesAbortedJoin(node.core, node.restored)) await node.drain();
 }

@@ -7,8 +7,16 @@ import { whenLeft } from '../process/events.js';
 import type { CoreRun } from './core-run.js';
 import type { NodeParts } from './parts.js';
 import { AppWork, type WorkInProgress } from './shutdown/app-work.js';
-import { expectsSuccessor, hasData, hasPeers, hasStayingPeer, LAST_COPY_WARNING } from './shutdown/successors.js';
+import {
+  announcesAbortedJoin,
+  expectsSuccessor,
+  hasData,
+  hasPeers,
+  hasStayingPeer,
+  LAST_COPY_WARNING,
+} from './shutdown/successors.js';
 import { waitWhile } from './shutdown/wait.js';
+import type { Startup } from './startup.js';
 
 /** A drain is aborted if it takes this much longer than `--drain-timeout`. The core gives up and warns about a second earlier. */
 const DRAIN_GRACE_MS = TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs + 1_000;
@@ -17,6 +25,7 @@ interface GracefulStopPorts {
   readonly state: NodeState;
   readonly isStopped: boolean;
   readonly run: Pick<CoreRun, 'core' | 'opened'>;
+  readonly startup: Pick<Startup, 'disk'>;
   stop(): Promise<void>;
 }
 
@@ -88,8 +97,8 @@ export class GracefulStop {
 
   /** See `ShutDown`. */
   shutDown(workMs: number, requests: WorkInProgress): Promise<void> {
-    // a joiner announces that it leaves, or the others would count it as failed
-    if (this.#lifecycle.state === 'joining' && hasPeers(this.#core)) return this.drain();
+    const { state, startup } = this.#lifecycle;
+    if (state === 'joining' && announcesAbortedJoin(this.#core, startup.disk?.restored ?? null)) return this.drain();
     if (!this.#isMember || this.#appWork !== null) return this.#closing ?? this.#draining ?? this.#lifecycle.stop();
     const { now } = this.#parts.scheduler;
     const deadline = now() + workMs;

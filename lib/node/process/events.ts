@@ -89,16 +89,18 @@ export interface CloseOptions {
   readonly drain?: boolean;
 }
 
-/** Resolves once the node serves, or if it leaves before that; rejects if it fails. */
+/** Resolves once the node serves, or if it leaves or is closed before that; rejects if it fails. */
 export function whenServing(node: EventEmitter<NodeEvents>): Promise<void> {
   return new Promise((resolve, reject) => {
     const onState = (state: NodeState): void => {
       if (state !== 'serving' && state !== 'left') return;
       node.off('state', onState);
       node.off('failed', reject);
+      node.off('closed', resolve);
       resolve();
     };
     node.on('state', onState);
     node.on('failed', reject);
+    node.on('closed', resolve);
   });
 }

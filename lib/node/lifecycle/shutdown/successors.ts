@@ -1,6 +1,7 @@
 /** Whether a node that shuts down has another node to give its data to. */
 import { isLive, type Member } from '../../../core/cluster/membership/types.js';
 import type { Core } from '../../../core/core.js';
+import type { Restored } from '../../../core/log/ports.js';
 
 /** A member that has gone within this time may be restarting. */
 const RESTART_MS = 30_000;
@@ -11,6 +12,14 @@ export const LAST_COPY_WARNING =
 
 export function hasPeers(core: Core): boolean {
   return othersOf(core).some(isLive);
+}
+
+/**
+ * A node that is stopped while it joins announces that it leaves, or its peers would count it as failed. With history on
+ * disk it just stops, because it has not handed that over, so its peers should expect it back.
+ */
+export function announcesAbortedJoin(core: Core, restored: Restored | null): boolean {
+  return hasPeers(core) && (restored?.channels ?? 0) === 0;
 }
 
 /** Whether no other node serves, but one is joining or may be about to. */
