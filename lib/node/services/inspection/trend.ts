@@ -64,7 +64,9 @@ export class Trend {
     if (event.type !== 'member') return;
     const { id, from, to } = event;
     const hasJoined = to === 'alive' && from !== undefined && from !== 'suspect';
-    const change = hasJoined ? 'joined' : to;
+    // gossip carries only a member's newest state, so a quick drain may go unseen
+    const hasDrainedUnseen = to === 'left' && from === 'alive';
+    const change = hasJoined ? 'joined' : hasDrainedUnseen ? 'draining' : to;
     if (change === 'joined' || change === 'draining' || change === 'failed')
       this.#marks = [...this.#marks.slice(1 - MARKS_MAX), { time: Date.now(), node: id, change }];
   }
