@@ -218,8 +218,10 @@ const PLAIN_PYTHON = inPython('halod.consume("work", plain, **options)');
 const ASYNC_PYTHON = inPython('asyncio.run(halod.consume_async("work", awaiting, **options))');
 
 for (const [title, run] of Object.entries(SITUATIONS)) {
-  test(`TypeScript: ${title}`, async (t) => run(await stage(t, inTypeScript)));
-  test(`HTTP: ${title}`, async (t) => run(await stage(t, overHttp)));
+  // one situation at a time, because starting all their nodes at once can block this thread beyond the workers' timeouts
+  test.serial(`TypeScript and HTTP: ${title}`, async (t) => {
+    await Promise.all([inTypeScript, overHttp].map(async (kind) => run(await stage(t, kind))));
+  });
   testWithPython(`Python, plain and async: ${title}`, async (t) => {
     await Promise.all([PLAIN_PYTHON, ASYNC_PYTHON].map(async (kind) => run(await stage(t, kind))));
   });
