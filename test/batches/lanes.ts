@@ -5,7 +5,7 @@ import { hasDeadlines } from './isolation.js';
 export const FOLDER = join('dist', 'test');
 
 export interface Lane {
-  readonly name: 'single' | 'waiting' | `${'medium-' | ''}${'real-time' | 'computing'}`;
+  readonly name: 'single' | 'alone' | `${'medium-' | ''}${'real-time' | 'computing'}`;
   /** Relative to `FOLDER`, in the order in which they start. */
   readonly files: readonly string[];
   /** Overrides AVA's configuration in package.json. */
@@ -14,8 +14,8 @@ export interface Lane {
 
 /** These tests use virtual time or none. */
 const COMPUTING = /^(?:architecture|core|sim|types|wire)\/|^bench\/traffic/;
-/** These long tests mostly wait for the timers of nodes and clients. */
-const WAITING = /^(?:client|node)\//;
+/** These long tests run a whole suite with lanes of its own. Beside other lanes, both would miss their deadlines. */
+const ALONE = /^compat\/released-tests/;
 /** The slowest long tests start first, so that none of them is left to run alone at the end. */
 const SLOWEST = [
   'examples/frameworks',
@@ -78,14 +78,18 @@ export function mediumLanes(files: readonly string[]): Lane[] {
   ];
 }
 
-export function longLanes(files: readonly string[]): Lane[] {
+/** The rounds run one after another, and the lanes of a round side by side. */
+export function longRounds(files: readonly string[]): Lane[][] {
   const slowest = SLOWEST.flatMap((prefix) => files.filter((file) => file.startsWith(prefix)));
   const [computing, timed] = partition([...new Set([...slowest, ...files])], onlyComputes);
-  const [waiting, others] = partition(timed, (file) => WAITING.test(file));
+  const [alone, others] = partition(timed, (file) => ALONE.test(file));
   return [
-    { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '10m' } },
-    { name: 'waiting', files: waiting, settings: { concurrency: 1, timeout: '10m' } },
-    { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
+    [
+      // two files keep two cores busy, and a third would only make their nodes wait for a core
+      { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '10m' } },
+      { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
+    ],
+    [{ name: 'alone', files: alone, settings: { concurrency: 1, timeout: '15m' } }],
   ];
 }
 

@@ -9,7 +9,7 @@ import { constants, getPriority, setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { filesAt, filesOf } from './files.js';
-import { type Lane, longLanes, mediumLanes, singleLane } from './lanes.js';
+import { type Lane, longRounds, mediumLanes, singleLane } from './lanes.js';
 import { writeBatches, writeConfig } from './write.js';
 
 const AVA = 'node_modules/ava/entrypoints/cli.mjs';
@@ -48,8 +48,8 @@ function batched(lane: Lane): Lane {
 function planRounds(): Lane[][] {
   if (paths.length > 0) return [[batched(singleLane(filesAt(paths)))]];
   if (suite === 'quick') return [[batched(singleLane(filesOf('quick')))]];
-  if (suite === 'long') return [mediumLanes(filesOf('medium')).map(batched), longLanes(filesOf('long'))];
-  return [longLanes(filesOf(suite!))];
+  if (suite === 'long') return [mediumLanes(filesOf('medium')).map(batched), ...longRounds(filesOf('long'))];
+  return longRounds(filesOf(suite!));
 }
 
 // Test files leave results here that others need too, such as the packed package.
