@@ -132,6 +132,27 @@ for (const ending of ENDINGS) {
   });
 }
 
+for (const [ending, status] of [
+  ['after its text is done', 'ready'],
+  ['in the middle of its text', 'error'],
+] as const) {
+  test(`a stream that closes without \`finish\` ${ending} has the status ${status}`, async (t) => {
+    const { openTab } = await setUp(t, () =>
+      createUIMessageStream({
+        execute({ writer }) {
+          writer.write({ type: 'start' });
+          writer.write({ type: 'text-start', id: 't' });
+          writer.write({ type: 'text-delta', id: 't', delta: 'Cached' });
+          if (status === 'ready') writer.write({ type: 'text-end', id: 't' });
+        },
+      }),
+    );
+    const tab = openTab();
+    await tab.sendMessage({ text: 'Hi' });
+    t.deepEqual([tab.status, ...textsOf(tab.messages)], [status, 'Hi', 'Cached']);
+  });
+}
+
 test('only its user reads or stops an answer, and the server then saves the text so far', async (t) => {
   const saved: unknown[] = [];
   const { node, openTab, login, answers } = await setUp(t, (abortSignal) =>

@@ -119,13 +119,17 @@ async function copy(
   defaultId: string,
 ): Promise<boolean> {
   let messageId = defaultId;
-  let isOpen = false;
+  let lacksFinish = false;
+  let openParts = 0;
   let isCut = false;
   try {
     for (;;) {
       const { done, value: chunk } = await chunks.read();
-      if (done) return !isOpen && !isCut;
-      if (chunk.type === 'start' || chunk.type === 'finish') isOpen = chunk.type === 'start';
+      // the SDK does not require `finish`, so its absence counts only in the middle of a text
+      if (done) return !isCut && !(lacksFinish && openParts > 0);
+      if (chunk.type === 'start' || chunk.type === 'finish') lacksFinish = chunk.type === 'start';
+      if (chunk.type === 'text-start' || chunk.type === 'reasoning-start') openParts++;
+      if (chunk.type === 'text-end' || chunk.type === 'reasoning-end') openParts--;
       if (chunk.type === 'abort' || chunk.type === 'error') isCut = true;
       if (chunk.type === 'finish' && CUT_REASONS.includes(chunk.finishReason)) isCut = true;
       // without an id, each tab would make up its own
