@@ -28,6 +28,8 @@ interface Shutdown {
   readonly beganAt: number;
   /** The real `process.exit`. */
   readonly exit: typeof process.exit;
+  /** The app has sent SIGINT to its own process, as NestJS does after its clean-up. That is not a second Ctrl-C. */
+  expectsOwnSignal: boolean;
   /** Set once it is known that the process is to end. The first failure code that the app gives is kept. */
   ending: { readonly code?: Parameters<typeof process.exit>[0] } | null;
 }
@@ -56,9 +58,11 @@ class ProcessSignals {
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
     const isFirst = this.#shutdown === null;
-    this.#shutdown ??= { beganAt: performance.now(), exit: process.exit, ending: null };
+    this.#shutdown ??= { beganAt: performance.now(), exit: process.exit, expectsOwnSignal: false, ending: null };
     const shutdown = this.#shutdown;
-    if (signal === 'SIGINT' && performance.now() - shutdown.beganAt > SAME_KEYSTROKE_MS) shutdown.exit(EXIT_BY_SIGINT);
+    const isKeystroke = signal === 'SIGINT' && !shutdown.expectsOwnSignal;
+    shutdown.expectsOwnSignal = false;
+    if (isKeystroke && performance.now() - shutdown.beganAt > SAME_KEYSTROKE_MS) shutdown.exit(EXIT_BY_SIGINT);
     // checked for later signals too, because some frameworks exit by removing their handler and raising the signal again
     if (!hasAppHandler(signal)) shutdown.ending ??= {};
     if (isFirst) void this.#run(shutdown);
@@ -70,11 +74,16 @@ class ProcessSignals {
       if (this.#shutdown !== shutdown) shutdown.exit(code);
       if (!shutdown.ending?.code) shutdown.ending = { code };
     };
-    replaceExit(postponeExit as typeof process.exit);
+    const { kill } = process;
+    const noteOwnSignal: typeof kill = (pid, signal) => {
+      shutdown.expectsOwnSignal ||= pid === process.pid && signal === 'SIGINT';
+      return kill.call(process, pid, signal);
+    };
+    replaceInProcess({ exit: postponeExit as typeof process.exit, kill: noteOwnSignal });
     const targets = [...this.#targets];
     await Promise.allSettled(targets.map((target) => target.shutDown()));
     if (shutdown.ending !== null) await Promise.allSettled(targets.map((target) => target.beforeExit()));
-    replaceExit(shutdown.exit);
+    replaceInProcess({ exit: shutdown.exit, kill });
     this.#shutdown = null;
     this.#stopListeningIfIdle();
     // raising the signal again would not do, because the kernel ignores it for process 1 of a container
@@ -82,8 +91,8 @@ class ProcessSignals {
   }
 }
 
-function replaceExit(exit: typeof process.exit): void {
-  process.exit = exit;
+function replaceInProcess(functions: Pick<typeof process, 'exit' | 'kill'>): void {
+  Object.assign(process, functions);
   syncBuiltinESMExports();
 }
 

@@ -1,6 +1,7 @@
 /** An app with `handleSignals`. Its arguments are the name of its own signal handler, and further options as JSON. */
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
 import { createNode } from '../../../../lib/node/create-node.js';
 
 const [handler, options] = process.argv.slice(2) as [string, string];
@@ -22,6 +23,13 @@ const HANDLERS: Readonly<Record<string, () => unknown>> = {
 };
 const timer = setInterval(() => undefined, 60_000);
 if (handler in HANDLERS) process.once('SIGTERM', HANDLERS[handler]!);
+if (handler === 'raises SIGINT after a clean-up')
+  process.once('SIGINT', async () => {
+    await pause(400);
+    process.kill(process.pid, 'SIGINT');
+    await pause(100);
+    console.error('raised');
+  });
 
 const node = await createNode({ server, handleSignals: true, ...JSON.parse(options) });
 console.log(node.url);

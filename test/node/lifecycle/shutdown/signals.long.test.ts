@@ -85,6 +85,15 @@ test('a second Ctrl-C ends the process', async (t) => {
   t.true(app.child.exitCode === 130 || app.child.signalCode === 'SIGINT');
 });
 
+test('a SIGINT that the app raises after its clean-up is not taken for a second Ctrl-C', async (t) => {
+  const app = await startApp(t, 'raises SIGINT after a clean-up');
+  const finish = await beginRequest(app.url);
+  app.child.kill('SIGINT');
+  await until(() => app.stderr().includes('raised'), 'the second signal');
+  t.is(await finish(), 'stored');
+  t.is(await app.exitCode(), 0);
+});
+
 test('a node whose only peer has just left waits for a successor', async (t) => {
   const app = await startApp(t);
   const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
