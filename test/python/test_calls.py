@@ -33,6 +33,12 @@ def test_the_node_decides_how_large_a_message_may_be(host, connect):
         assert raised(client.publish, "a", text * times).code == "too-large"
 
 
+def test_the_limit_applies_to_json_without_spaces(host, connect):
+    client, rows = connect(host("node", {})), [0] * 30_000
+    client.publish("a", rows)
+    assert data(client.history("a")) == [rows]
+
+
 def test_history_reads_on_where_large_messages_fill_a_page(host, connect):
     client = connect(host("node", {"messageSize": "1MB"}))
     positions = [client.publish("a", [n, "x" * 960_000])["position"] for n in range(9)]

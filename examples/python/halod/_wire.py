@@ -32,8 +32,8 @@ class Event(TypedDict):
 
 
 def encode_json(body: object) -> bytes:
-    """Escapes would count towards the limit of a message, so only halves of surrogate pairs get them."""
-    return json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
+    """Spaces and escapes would count towards the limit of a message, so only halves of surrogate pairs are escaped."""
+    return json.dumps(body, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
 
 
 class EventParser:
