@@ -51,7 +51,10 @@ export class Startup {
 
   /** Completes the sentence "this node waits for …". */
   get awaited(): string {
-    return this.#awaitedRelease ?? (this.#self === null ? 'its server to listen' : 'its data and keys to load');
+    return (
+      this.#awaitedRelease ??
+      (this.#self === null ? 'its server to listen; await its calls only after that' : 'its data and keys to load')
+    );
   }
 
   async waitForPredecessor(isClosed: () => boolean): Promise<void> {
