@@ -51,7 +51,8 @@ export class HttpGroupLink implements GroupLink {
     return this.#call<GroupDefinition>('', settings).catch((error: HalodError) => {
       const name = ['whenFull', 'attempts', 'backoff', 'lookback'].find((field) => isUnknownField(error, field));
       if (name === undefined) throw error;
-      const canOmit = name === 'whenFull' ? settings.whenFull === 'drop' : name === 'lookback' && settings.lookback;
+      const canOmit =
+        name === 'whenFull' ? settings.whenFull === 'drop' : name === 'lookback' && settings.lookback !== undefined;
       if (canOmit) return this.put({ ...settings, [name]: undefined });
       throw new HalodError('not-upgraded', `a node runs a release without ${name}; upgrade it`);
     });

@@ -64,8 +64,8 @@ export class Consumer {
   #isTicking = false;
   /** When the event loop last resumed after being blocked. Delays before this time are not blamed on the nodes. */
   #unblockedAt = 0;
-  /** When the last call that found the group began. If the group is gone, its successor begins at that time. */
-  #groupSeenAt: number | undefined;
+  /** A group that has to be created begins at this time: the start of the worker, or of the last call that found the group. */
+  #newGroupBeginsAt = performance.now();
   #isClosing = false;
   /** The callbacks that wake the pending calls of `#until`. */
   readonly #waiters: (() => void)[] = [];
@@ -134,7 +134,7 @@ export class Consumer {
   #create(reads: GroupChannels): Promise<GroupDefinition> {
     const { lease, whenFull, attempts, backoff } = this.#options;
     return this.#retry(() => {
-      const lookback = this.#groupSeenAt && (performance.now() - this.#groupSeenAt) / 1_000;
+      const lookback = secondsSince(this.#newGroupBeginsAt);
       return this.#notingGroup(this.#link.put({ lease, whenFull, attempts, backoff, lookback, ...reads }));
     });
   }
@@ -142,7 +142,7 @@ export class Consumer {
   async #notingGroup<T>(call: Promise<T>): Promise<T> {
     const beganAt = performance.now();
     const answer = await call;
-    this.#groupSeenAt = beganAt;
+    this.#newGroupBeginsAt = beganAt;
     return answer;
   }
 
@@ -327,6 +327,11 @@ function checkOptions(options: ConsumeOptions): void {
   if (!(typeof timeout === 'number' && timeout > 0))
     throw new HalodError('bad-request', 'timeout must be a number of seconds above 0');
   warnOfMisspellings(Object.keys(options), OPTIONS, `consume takes ${OPTIONS.join(', ')}`);
+}
+
+/** Counts whole milliseconds, so that a call which has not had to wait gets 0. */
+export function secondsSince(time: number): number {
+  return Math.floor(performance.now() - time) / 1_000;
 }
 
 export async function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {

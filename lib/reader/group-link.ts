@@ -11,7 +11,7 @@ export interface NextFields {
 
 /** The calls take the fields of their HTTP bodies, and reject with a HalodError. */
 export interface GroupLink {
-  put(settings: object): Promise<GroupDefinition>;
+  put(settings: { readonly lookback: number; readonly [field: string]: unknown }): Promise<GroupDefinition>;
   next(request: NextFields, signal: AbortSignal): Promise<GroupBatch>;
   renew(request: { receipt: string; done?: number[]; failed?: number[]; returned?: number[] }): Promise<unknown>;
   ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;

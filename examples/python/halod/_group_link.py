@@ -28,8 +28,8 @@ class GroupLink:
     def __init__(self, nodes: Nodes, name: str, report: Callable[[Exception], object]) -> None:
         self._nodes, self._path, self._report = nodes, f"/v1/groups/{quote(name, safe='')}", report
         self._silences: dict[str, int] = {}
-        # when the last call that found the group began; if the group is gone, its successor begins at that time
-        self._group_seen_at: float | None = None
+        # a group that has to be created begins at this time: the start of the worker, or of the last call that found the group
+        self._new_group_begins_at = time.monotonic()
 
     def call(self, action: str, body: dict[str, Any], looks_back: bool = True) -> Any:
         url, silences = self._nodes.urls[0], self._silences.get(action, 0)
@@ -37,13 +37,13 @@ class GroupLink:
             body = {**body, "wait": 0}
         timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2 ** max(0, silences - 2), FAILOVER_S)
         began_at, fields = time.monotonic(), body
-        if not action and looks_back and self._group_seen_at is not None:
-            fields = {**body, "lookback": began_at - self._group_seen_at}
+        if not action and looks_back:
+            fields = {**body, "lookback": began_at - self._new_group_begins_at}
         try:
             answer = complete(self._nodes.call("POST" if action else "PUT", url + self._path + action, timeout, fields))
             self._silences[action] = 0
             if action in ("", "/next"):
-                self._group_seen_at = began_at
+                self._new_group_begins_at = began_at
             return answer
         except BROKEN as error:
             reason = f"no node answers at {url}: {error}"

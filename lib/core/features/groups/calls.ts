@@ -32,10 +32,12 @@ const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: fals
 const NO_MESSAGES: ChannelChoice = { names: [GROUP_PREFIX], isLiteral: true };
 /** A long wait is made of several requests of this length, so that a silent owner is noticed within `TIMEOUTS.groupCallMs`. */
 const OWNER_WAIT_MS = 3_000;
+/** A group that is created within this time begins at the present position, which unlike a time needs no clocks to agree. */
+const PROMPT_CREATION_MS = 50;
 const LEASE_LOST = new HalodError('lease-lost', 'the lease has ended, and its messages may be with another worker');
 
 export interface GroupChange extends GroupSettings {
-  /** If the group has to be created, it begins this long ago. An owner of an earlier release begins at the present. */
+  /** If the group has to be created, it begins this long before the call. An owner of an earlier release begins at the present. */
   readonly lookbackMs?: number | undefined;
 }
 
@@ -124,7 +126,6 @@ export class GroupCalls {
     checkGroupName(group);
     checkChoice(choice);
     const askedAt = this.#parts.slices.now;
-    const since = lookbackMs ? Math.max(1, this.#parts.channels.store.stampAt(askedAt - lookbackMs)) : undefined;
     this.names((names) => {
       if (!names.ok) return answer(names);
       if (names.value.length >= LIMITS.groupsMax && !names.value.includes(group)) {
@@ -141,12 +142,20 @@ export class GroupCalls {
           leaseMs,
           whenFull: whenFull ?? null,
           retries: retriesOf(change),
-          since,
+          since: this.#beginningOf(askedAt, lookbackMs),
           after: parsePlace(page.value.position),
         } as const;
         this.#call(this.#unlessStale(askedAt, request), mapResult(answer, settingsOf));
       });
     });
+  }
+
+  /** Undefined for the present position. Finding that can take a second while a cluster forms. */
+  #beginningOf(askedAt: number, lookbackMs: number | undefined): number | undefined {
+    const isPrompt = lookbackMs === 0 && this.#parts.slices.now - askedAt < PROMPT_CREATION_MS;
+    if (lookbackMs === undefined || isPrompt) return undefined;
+    // stamps tell only the millisecond, and a message of the same one may have come before the call
+    return Math.max(1, this.#parts.channels.store.stampAt(askedAt - lookbackMs + 1));
   }
 
   /** Deleting a group that does not exist succeeds too. */

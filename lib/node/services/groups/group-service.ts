@@ -6,7 +6,7 @@ import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { type GroupStatus, itemsForWorker, type WorkBatch } from '../../../core/features/groups/calls.js';
 import type { GroupSettings } from '../../../core/features/groups/storage.js';
-import { Consumer } from '../../../reader/consumer.js';
+import { Consumer, secondsSince } from '../../../reader/consumer.js';
 import type { GroupLink } from '../../../reader/group-link.js';
 import type {
   ConsumeOptions,
@@ -137,7 +137,11 @@ export class GroupService {
   ): Consumer {
     if (this.#isLeaving) throw new HalodError('draining', 'the node was closed');
     const link: GroupLink = {
-      put: (settings) => untilNodeServes().then(() => this.put(name, settings)),
+      put: async (settings) => {
+        const askedAt = performance.now();
+        await untilNodeServes();
+        return this.put(name, { ...settings, lookback: settings.lookback + secondsSince(askedAt) });
+      },
       handlerScope,
       hasStopped: () => this.#isInterrupted,
       renew: (request) => this.renew(name, request),
