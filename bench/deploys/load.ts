@@ -10,7 +10,7 @@ const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
 const ROOM_PAUSE_MS = 1_000;
 const PAUSE_MS = 250;
 const ANSWER_PAUSE_MS = 700;
-/** So many keys and waiting jobs exist before the deploy, so that the loss of a few percent of the slots shows. */
+/** The number of keys, and of waiting jobs, before the deploy. It is enough to reveal the loss of a few percent of the slots. */
 const STORED_BEFORE = 200;
 
 export interface RoomFollower {

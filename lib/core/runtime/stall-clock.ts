@@ -1,5 +1,5 @@
 /**
- * Knows whether the process has stalled. A process cannot observe a stall while it lasts, so the clock is told whenever
+ * Knows whether the process has stalled. A process cannot observe a stall while it lasts, so the clock is notified whenever
  * the process runs, and measures the pauses in between. An idle process pauses too, so each user of the clock chooses
  * the length from which a pause counts as a stall.
  */
