@@ -15,12 +15,13 @@ import { ALL_GRANTS, APP_GRANTS } from '../../../core/delivery/grants.js';
 import { checkUser } from '../../../wire/names.js';
 import type { Stats } from '../../process/stats.js';
 import type { UserLog } from '../logs/user-log.js';
+import { WrongCredentials } from '../logs/wrong-credentials.js';
 import { ApiKeys } from './api-keys.js';
 import { type Authorizer, REFUSED_BY_APP } from './authorizer.js';
 import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
 import { ProxyGuard } from './proxy-guard.js';
 import type { TokenExpiry } from './token-expiry.js';
-import { type Principal, Tokens } from './tokens.js';
+import { ExpiredToken, type Principal, Tokens } from './tokens.js';
 
 export interface Credentials {
   /** The value after `Authorization: Bearer`; '' if there is none. */
@@ -38,16 +39,9 @@ export interface Access extends Principal {
   readonly firstConnectedAt: number;
 }
 
-const WRONG_KEYS_TO_WARN = 100;
-const WRONG_KEYS_WINDOW_MS = 60_000;
+const WRONG_KEY = 'the API key is wrong';
 
 const looksLikeJwt = (text: string): boolean => text.split('.').length === 3;
-
-/** The node cannot tell a wrong API key from a token of the app's own, so both go to `authenticate`. */
-function mentionKey(error: HalodError): never {
-  if (error.message !== REFUSED_BY_APP) throw error;
-  throw new HalodError(error.code, `${REFUSED_BY_APP}; if an API key was sent, it is wrong`);
-}
 
 export interface AuthenticatorPorts {
   readonly isEmbedded?: boolean;
@@ -64,8 +58,7 @@ export class Authenticator {
   readonly #tokens: Tokens | null;
   readonly #authorizer: Authorizer;
   readonly #ports: AuthenticatorPorts;
-  #wrongKeysInWindow = 0;
-  #windowBeganAt = 0;
+  readonly #wrongCredentials: WrongCredentials;
 
   constructor(options: NodeOptions, authorizer: Authorizer, ports: AuthenticatorPorts) {
     this.#authorizer = authorizer;
@@ -74,6 +67,7 @@ export class Authenticator {
     const keySetFailed = (): void => void ports.stats.keySetFailures++;
     this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved, keySetFailed }) : null;
     this.#ports = ports;
+    this.#wrongCredentials = new WrongCredentials(ports.warn);
     this.proxyGuard = new ProxyGuard(options, authorizer, ports.isEmbedded === true, ports.warn);
   }
 
@@ -196,7 +190,6 @@ export class Authenticator {
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
     const isAnonymous = request !== null && this.proxyGuard.screenClient(request);
     const mayBeWrongKey = bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer);
-    if (mayBeWrongKey) this.#countWrongKey();
     const appIdentifies = this.#authorizer.authenticates && request !== null;
     const hasCredential = token !== '' || bearer !== '';
     if (this.#tokens !== null && (hasCredential || !appIdentifies))
@@ -205,10 +198,19 @@ export class Authenticator {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
       if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
       const identified = this.#authorizer.identify(request);
-      return mayBeWrongKey ? identified.catch(mentionKey) : identified;
+      return mayBeWrongKey ? identified.catch(this.#mentionKey) : identified;
     }
+    if (mayBeWrongKey) this.#wrongCredentials.count(WRONG_KEY);
     return this.#acceptUnverified(credentials, isAnonymous);
   }
+
+  /** The node cannot tell a wrong API key from a token of the app's own, so both go to `authenticate`. */
+  readonly #mentionKey = (error: HalodError): never => {
+    if (error.message !== REFUSED_BY_APP) throw error;
+    const message = `${REFUSED_BY_APP}; if an API key was sent, it is wrong`;
+    this.#wrongCredentials.count(message);
+    throw new HalodError(error.code, message);
+  };
 
   /** For a node that has neither token settings nor `authenticate`. */
   #acceptUnverified({ bearer, user: claimed }: Credentials, isAnonymous: boolean): Principal {
@@ -219,7 +221,7 @@ export class Authenticator {
     if (this.#keys.isEmpty) return { user, grants: APP_GRANTS, info: '', keyId: '' };
     if (bearer !== '') {
       this.#ports.stats.refusedKeys++;
-      throw new HalodError('unauthorized', 'the API key is wrong');
+      throw new HalodError('unauthorized', WRONG_KEY);
     }
     return { user, grants: { ...ALL_GRANTS, publish: [] }, info: '', keyId: '' };
   }
@@ -231,20 +233,6 @@ export class Authenticator {
     this.#ports.stats.refusedKeys++;
     const hint = this.#keys.isEmpty ? ', and this node has none: start it with --api-key (in createNode: apiKey)' : '';
     throw new HalodError('unauthorized', `this call needs the API key${hint}`);
-  }
-
-  #countWrongKey(): void {
-    const now = performance.now();
-    if (now - this.#windowBeganAt > WRONG_KEYS_WINDOW_MS) {
-      this.#wrongKeysInWindow = 0;
-      this.#windowBeganAt = now;
-    }
-    this.#wrongKeysInWindow++;
-    if (this.#wrongKeysInWindow === WRONG_KEYS_TO_WARN) {
-      this.#ports.warn(
-        `${WRONG_KEYS_TO_WARN} requests with a wrong API key within a minute: a client may be guessing it, or has an old one`,
-      );
-    }
   }
 
   async #authenticateToken({ token, bearer }: Credentials, request: IncomingMessage | null): Promise<Principal> {
@@ -263,6 +251,9 @@ export class Authenticator {
       );
     } catch (error) {
       this.#ports.stats.refusedTokens++;
+      // tokens expire all the time, and visitors who have not logged in send none
+      const isWrong = token + bearer !== '' && !(error instanceof ExpiredToken);
+      if (isWrong) this.#wrongCredentials.count((error as Error).message);
       throw error;
     }
   }
