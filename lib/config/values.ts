@@ -129,9 +129,9 @@ function describeKind(kind: OptionKind): string {
     case 'integer':
       return `a ${kind.powerOfTwo ? 'power of two' : 'whole number'} from ${kind.min} to ${kind.max}`;
     case 'bytes':
-      return `a size from ${formatBytes(kind.min)} to ${formatBytes(kind.max)}, such as 64MiB`;
+      return `a size from ${formatBytes(kind.min)} to ${formatBytes(kind.max)}`;
     case 'duration':
-      return `a time from ${formatDuration(kind.minMs)} to ${formatDuration(kind.maxMs)}, such as 30s or 5m`;
+      return `a time from ${formatDuration(kind.minMs)} to ${formatDuration(kind.maxMs)}`;
     case 'choice':
       return `one of ${kind.choices.join(', ')}`;
     case 'text':
