@@ -310,7 +310,8 @@ export class Owner {
   /** For a numbered message whose publisher has no producer state (its last `seq`) in the channel. Null accepts the message. */
   #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
     if (entry.seq > 1) {
-      const expectsNoEntries = this.#ports.health.hasLostOnlyHolder(slot) || this.#ports.health.hasAllEntries(now);
+      const { health } = this.#ports;
+      const expectsNoEntries = this.#copies.isAlone || health.hasLostOnlyHolder(slot) || health.hasAllEntries(now);
       // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
       return expectsNoEntries && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     }

@@ -208,6 +208,14 @@ test('with one copy, readers and publishers go on as soon as the channel of a de
   for (const sink of sinks) t.is(dataOf(sink).at(-1), 'new');
 });
 
+test('a single node that has restarted without data tells a publisher at once to begin a new sequence', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1);
+  const continued = cluster.publish(cluster.nodes[0]!, 'room', 2, '', undefined, { publisher: 'old', seq: 2 });
+  cluster.run(100);
+  t.like(continued.result, { code: 'publisher-unknown' });
+});
+
 test('a failed attempt to reach a dead node does not count as a change of links', (t) => {
   const cluster = clusterWithMessages(3);
   const [{ core }, dead] = cluster.nodes as [TestNode, TestNode];
