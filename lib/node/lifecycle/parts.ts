@@ -35,6 +35,7 @@ import { Usage } from '../process/usage.js';
 import { Warnings } from '../process/warnings.js';
 import type { GroupService } from '../services/groups/group-service.js';
 import { Trend } from '../services/inspection/trend.js';
+import { RetryOrder } from '../services/retry-order.js';
 import type { Sources } from '../services/sources/sources.js';
 import { SilentWriters } from '../services/streams/silent-writers.js';
 import { mayBeStopped } from '../services/streams/writers.js';
@@ -151,6 +152,7 @@ export function createContext(parts: NodeParts, identity: Identity, url: string)
     departures: new Departures(() => lifecycle.run.core.slices),
     intake,
     ownPublishes: new OwnPublishes(intake, () => context),
+    retryOrder: new RetryOrder(),
     bodies: { ofApps: bodyBudget(), ofClients: bodyBudget() },
     backlog,
     pinger: parts.pinger,

@@ -20,11 +20,13 @@ import { encodeData } from '../../wire/payload.js';
 import type { Intake } from '../access/limits/intake.js';
 import type { OwnPublishes } from '../access/limits/own-publishes.js';
 import { append, type CoreAccess } from '../process/core-queries.js';
+import type { RetryOrder } from './retry-order.js';
 
 export interface PublishContext extends CoreAccess {
   readonly random: Random;
   readonly intake: Intake;
   readonly ownPublishes: OwnPublishes;
+  readonly retryOrder: RetryOrder;
 }
 
 /** The options of `node.publish`. */
@@ -123,31 +125,44 @@ async function store(
   { connection, isOldest }: Caller = {},
 ): Promise<PublishedResult> {
   const { channel } = message;
-  const { ownPublishes, intake } = context;
+  const { ownPublishes, retryOrder, intake } = context;
   // a request over a connection skips the queue of the app's own calls: it needs no order with them, and could become stale there
   const isQueued = connection === undefined;
   if (isQueued && ownPublishes.isFull) throw intake.refusal();
+  // the owner keeps numbered messages in order, and ephemeral ones must not wait
+  const call = isQueued && message.seq === 0 && message.kind !== 'ephemeral' ? retryOrder.begin(channel) : null;
   const firstTriedAt = context.now();
   const deadlineAt = firstTriedAt + TIMEOUTS.publishDeadlineMs;
-  const attempt = (): Promise<AppendResult> =>
+  let tries = 0;
+  const appendInTime = (): Promise<AppendResult> =>
     context.now() > deadlineAt ? Promise.resolve(OVERLOADED) : append(context, message, firstTriedAt);
+  const attempt = (): Promise<AppendResult> => {
+    if (isQueued) return ownPublishes.run(message.data.length, appendInTime, tries > 0);
+    return tries > 0 && connection.destroyed ? Promise.reject(plainError('timeout')) : appendInTime();
+  };
   let mayBeStored = false;
+  let isAnswered = false;
   /** Since when the owner has lacked an earlier message that was acknowledged. */
   let stuckSince = NEVER;
-  for (let tries = 0; ; tries++) {
-    const result = await (isQueued ? ownPublishes.run(message.data.length, attempt, tries > 0) : attempt());
-    if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
-    const error = new HalodError(result.code, result.message);
-    const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
-    if (!error.retry) throw mayBeStored ? afterTimeout(error) : error;
-    stuckSince = error.code === 'order' && isOldest?.() ? Math.min(stuckSince, context.now()) : NEVER;
-    if (context.now() - stuckSince >= TIMEOUTS.missingEarlierMs) throw mayBeStored ? afterTimeout(error) : error;
-    const isTooLate = context.now() + waitMs > deadlineAt;
-    const failsFast = connection !== undefined && error.code === 'copies';
-    if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
-    mayBeStored ||= error.code === 'timeout';
-    await delay(waitMs);
-    if (connection?.destroyed) throw plainError('timeout');
+  try {
+    let result = await (call === null ? attempt() : retryOrder.firstAttempt(call, attempt));
+    for (;;) {
+      isAnswered = true;
+      if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
+      const error = new HalodError(result.code, result.message);
+      if (!error.retry) throw mayBeStored ? afterTimeout(error) : error;
+      isAnswered = false;
+      const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries++);
+      stuckSince = error.code === 'order' && isOldest?.() ? Math.min(stuckSince, context.now()) : NEVER;
+      if (context.now() - stuckSince >= TIMEOUTS.missingEarlierMs) throw mayBeStored ? afterTimeout(error) : error;
+      const isTooLate = context.now() + waitMs > deadlineAt;
+      const failsFast = connection !== undefined && error.code === 'copies';
+      if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
+      mayBeStored ||= error.code === 'timeout';
+      result = await (call === null ? delay(waitMs).then(attempt) : retryOrder.retry(call, waitMs, attempt));
+    }
+  } finally {
+    if (call !== null) retryOrder.end(call, isAnswered);
   }
 }
 

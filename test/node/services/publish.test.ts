@@ -1,10 +1,17 @@
-/** How an app's publish ends after several attempts. */
+/** How an app's publish ends after several attempts, and in which order. */
+import { setTimeout as pause } from 'node:timers/promises';
 import test from 'ava';
 import type { ErrorCode } from '../../../lib/base/errors.js';
 import { type AppendRequest, refusal } from '../../../lib/core/log/append.js';
 import { draftOf, type PublishContext, publish, publishNumbered } from '../../../lib/node/services/publish.js';
+import { RetryOrder } from '../../../lib/node/services/retry-order.js';
 
 const DRAFT = draftOf('room', 1, { id: 'one' });
+
+function contextOf(answer: (request: AppendRequest) => void, now = () => performance.now()): PublishContext {
+  const ownPublishes = { run: (_bytes: number, attempt: () => unknown) => attempt() };
+  return { now, ownPublishes, retryOrder: new RetryOrder(), core: { publish: answer } } as unknown as PublishContext;
+}
 
 /** A node that refuses one attempt after the other with these codes, and takes five seconds for each. */
 function refusing(...codes: ErrorCode[]): PublishContext {
@@ -13,8 +20,7 @@ function refusing(...codes: ErrorCode[]): PublishContext {
     now += 5_000;
     done(refusal(codes.shift()!));
   };
-  const ownPublishes = { run: (_bytes: number, attempt: () => unknown) => attempt() };
-  return { now: () => now, ownPublishes, core: { publish: answer } } as unknown as PublishContext;
+  return contextOf(answer, () => now);
 }
 
 for (const [first, second, code] of [
@@ -37,4 +43,53 @@ test('a numbered message stops waiting for an earlier one only if that was ackno
     publishNumbered(refusing('order', 'order', 'ended'), DRAFT, () => false),
     { code: 'ended' },
   );
+});
+
+/** A node that refuses messages to `room` while `isDown`, and answers the others in the order of their arrival. */
+function flakyNode(now?: () => number) {
+  const node = { isDown: true, stored: [] as string[] };
+  const context = contextOf(({ channel, data, kind, done }) => {
+    const isRefused = node.isDown && channel === 'room' && kind !== 'ephemeral';
+    if (!isRefused) node.stored.push(data);
+    setImmediate(done, isRefused ? refusal('copies') : { ok: true, id: data, position: '', copies: 2 });
+  }, now);
+  const send = (data: number, channel = 'room', keep = true) =>
+    publish(context, draftOf(channel, data, { id: `${data}`, keep }));
+  return { node, send };
+}
+
+test('messages that were refused for a while are stored in the order of their calls, before new ones', async (t) => {
+  const { node, send } = flakyNode();
+  const sent = [send(1), send(2), send(3)];
+  for (let data = 4; data <= 12; data++) {
+    await pause(20);
+    node.isDown = data < 10;
+    sent.push(send(data));
+  }
+  await Promise.all(sent);
+  await send(13);
+  t.is(node.stored.join(), '1,2,3,4,5,6,7,8,9,10,11,12,13');
+});
+
+test('a retry holds up neither other channels nor ephemeral messages', async (t) => {
+  const { node, send } = flakyNode();
+  const refused = send(1);
+  await send(2, 'other');
+  await send(3, 'room', false);
+  node.isDown = false;
+  await refused;
+  t.is(node.stored.join(), '2,3,1');
+});
+
+test('after a message has run out of time, the next ones are tried', async (t) => {
+  let now = 0;
+  const { node, send } = flakyNode(() => now);
+  const first = send(1);
+  await send(0, 'other');
+  now = 29_999;
+  const later = [send(2), send(3)];
+  await t.throwsAsync(first, { code: 'copies' });
+  node.isDown = false;
+  await Promise.all(later);
+  t.is(node.stored.join(), '0,2,3');
 });
