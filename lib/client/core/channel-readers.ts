@@ -285,7 +285,8 @@ export class ChannelReaders {
     // an up-to-date main connection reports even a gap that the reader's position covers, because keys may have changed
     const mayLag = c !== this.#manager.main || lagsBehind;
     const isTrimmed = m.reason === 'size' || m.reason === 'age';
-    const isDeliveredByOther = mayLag && isTrimmed && reader.covers(m.position);
+    // if a lost log has returned, the state that was loaded meanwhile lacks its changes
+    const isDeliveredByOther = mayLag && isTrimmed && reader.covers(m.position, { exceptLost: true });
     const isDuplicateGap = overlaps && reader.lastGap === m.reason + m.position;
     if (isDuplicateGap) return;
     reader.lastGap = m.reason + m.position;

@@ -29,8 +29,10 @@ export class PositionVector {
     return this.#hasLostLogs ? Math.max(s, this.#entries.get(lostName(log)) ?? 0) : s;
   }
 
-  covers(position: string): boolean {
-    for (const [log, s] of parsePosition(position)) if (s > this.lastEntryOf(log)) return false;
+  /** With `exceptLost`, entries of a log that was reported as lost do not count. */
+  covers(position: string, { exceptLost = false } = {}): boolean {
+    for (const [log, s] of parsePosition(position))
+      if (s > (exceptLost ? (this.#entries.get(log) ?? 0) : this.lastEntryOf(log))) return false;
     return true;
   }
 

@@ -169,8 +169,8 @@ export class ChannelReader {
     this.#isPositionKnown ||= this.startsNow;
   }
 
-  covers(position: string): boolean {
-    return this.#vector.covers(position);
+  covers(position: string, options?: { exceptLost: boolean }): boolean {
+    return this.#vector.covers(position, options);
   }
 
   /** Messages before `position` are missing. For `unknown`, `lost` and `reset`, the logs that `position` does not name are gone too. */

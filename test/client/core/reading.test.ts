@@ -178,6 +178,20 @@ test('while two connections overlap, a gap on one is not reported if the other h
   t.deepEqual(s.seen, ['m1', 'm2', 'm3', 'm4']);
 });
 
+test('while two connections overlap, a gap in a lost log that has returned is reported, so that the state is loaded again', (t) => {
+  const s = subscribedClient();
+  const old = s.newestConnection;
+  s.receive(old, message('room', 'm1', `${L1}.2`));
+  s.receive(old, { type: 'gap', channel: 'room', reason: 'lost', position: `1~${L1}-.2~${L1}.1` });
+  s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 9_000 });
+  s.advance(1);
+  const newer = s.accept();
+  s.core.subscribe('never-answered');
+  s.receive(newer, { type: 'subscribed', channel: 'room', position: `1~${L1}-.2~${L1}.1`, recovered: true });
+  s.receive(newer, { type: 'gap', channel: 'room', reason: 'size', position: `1~${L1}-.2~${L1}.2` });
+  t.deepEqual(s.seen, ['m1', 'gap:lost', 'gap:size']);
+});
+
 test('a final refusal ends a subscription with the reason, but after a temporary one the client subscribes again', (t) => {
   const s = new ScriptedClient().start();
   s.core.subscribe('secret');
