@@ -1,6 +1,7 @@
 /** Socket.IO servers that reach each other through halod, and clients that resume at any of them. */
 import { once } from 'node:events';
 import { mock } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import { io as connect } from 'socket.io-client';
 import type { AppSubscription } from '../../lib/index.js';
@@ -175,4 +176,49 @@ test.serial('once `leave` has resolved, a client whose server is killed is not b
   await until(() => resumed.connected, 'the connection');
   t.true(resumed.recovered);
   t.deepEqual([...servers[1]!.of('/').sockets.get(resumed.id!)!.rooms], [resumed.id]);
+});
+
+for (const side of ['client', 'server'] as const) {
+  test.serial(`a session that the ${side} has ended is not recovered at any server`, async (t) => {
+    const { nodes, servers, urls } = await start(t, RECOVERY);
+    const got: unknown[] = [];
+    const socket = await client(t, urls[0]!, got);
+    await untilSaved(nodes[0]!, socket);
+    const serverSocket = servers[0]!.sockets.sockets.get(socket.id!)!;
+    serverSocket.emit('said', 'hello');
+    await until(() => got.length === 1);
+    serverSocket.on('disconnecting', () => got.push('left'));
+    if (side === 'client') socket.disconnect();
+    else servers[1]!.disconnectSockets();
+    await until(() => got.includes('left'));
+    for (const url of urls) {
+      const resumed = resume(t, socket, url, []);
+      await until(() => resumed.connected);
+      t.false(resumed.recovered);
+    }
+  });
+}
+
+test.serial('with state recovery, a local event reaches a client that is disconnected in the next line', async (t) => {
+  const { servers, urls } = await start(t, RECOVERY);
+  const got: unknown[] = [];
+  const socket = await client(t, urls[0]!, got);
+  servers[0]!.local.to(socket.id!).emit('said', 'goodbye');
+  servers[0]!.sockets.sockets.get(socket.id!)!.disconnect();
+  await until(() => !socket.connected);
+  t.deepEqual(got, ['goodbye']);
+});
+
+test.serial('an event reaches the clients that its sender has just put into an empty room', async (t) => {
+  const { servers, urls } = await start(t);
+  const got: unknown[] = [];
+  await client(t, urls[1]!, got);
+  await untilCounts(servers[0]!.sockets, 3);
+  servers[0]!.to('chat').emit('said', 'to nobody');
+  await delay(300); // the other servers report that the room is empty
+  servers[0]!.in('room').socketsJoin('chat');
+  servers[0]!.to('chat').emit('said', 'welcome');
+  servers[0]!.emit('said', 'last');
+  await until(() => got.includes('last'));
+  t.deepEqual(got, ['welcome', 'last']);
 });

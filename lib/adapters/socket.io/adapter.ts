@@ -96,6 +96,7 @@ export class HalodAdapter extends library.ClusterAdapterWithHeartbeat {
   });
   /** Stores the sessions of clients; null if connection state recovery is off. */
   readonly #recovery: SavedSessions | null;
+  #lastPersistedPid: string | undefined;
   /** The pending save for each socket whose rooms changed in this turn of the event loop, so that each is saved only once. */
   readonly #pendingSaves = new Map<string, Promise<void>>();
   /** By socket id. */
@@ -252,6 +253,7 @@ export class HalodAdapter extends library.ClusterAdapterWithHeartbeat {
     if (this.#recovery !== null) return this.#channel.send(message, { keep: mustBeKept(message) });
     // heartbeats are stored so that none is lost, because events are only sent to servers whose heartbeats arrive
     if (isHeartbeatOrClose(message)) return this.#channel.send(message);
+    if (message.type === MessageType.SOCKETS_JOIN) this.#emptyRooms.onJoinRequest(message.data.rooms);
     this.#channel.sendToNodes(message, this.#nodesFor(message));
   }
 
@@ -286,6 +288,10 @@ export class HalodAdapter extends library.ClusterAdapterWithHeartbeat {
   override delAll(id: string): void {
     super.delAll(id);
     this.#reconnectBuffers.delete(id);
+    // Socket.IO persists a session just before this call, unless the client or the server has ended it on purpose
+    const pid = this.nsp.sockets.get(id)?.pid;
+    if (pid !== undefined && pid !== this.#lastPersistedPid) void this.#recovery?.delete(pid);
+    this.#lastPersistedPid = undefined;
   }
 
   /** With state recovery, `await socket.leave(room)` resolves once a recovered session can no longer contain the room. */
@@ -295,6 +301,7 @@ export class HalodAdapter extends library.ClusterAdapterWithHeartbeat {
   }
 
   override persistSession(session: SavedSession): void {
+    this.#lastPersistedPid = session.pid;
     void this.#recovery?.save({ ...session, data: this.#sendable('data', session.data) });
   }
 

@@ -45,6 +45,11 @@ export class EmptyRooms {
     for (const room of joined) emptyRooms.delete(room);
   }
 
+  /** This server asks the others to put clients into these rooms, so its next events must not wait for their notes. */
+  onJoinRequest(rooms: readonly string[]): void {
+    for (const emptyRooms of this.#emptyRoomsByServer.values()) for (const room of rooms) emptyRooms.delete(room);
+  }
+
   /** This server received an event for these rooms, and has no client in them. */
   onUnneededEvent(sender: string, rooms: readonly string[]): void {
     if (this.#unreported.size === 0) setTimeout(() => this.#reportEmpty(), NOTE_BATCH_MS).unref();

@@ -39,6 +39,8 @@ export class SavedSessions {
   readonly #node: Node;
   readonly #name: string;
   readonly #maxAgeMs: number;
+  /** A client may connect again before the deletion of its session is stored. */
+  readonly #beingDeleted = new Set<string>();
 
   constructor(node: Node, name: string, maxAgeMs: number) {
     this.#node = node;
@@ -48,20 +50,27 @@ export class SavedSessions {
 
   /** Never rejects. Without a saved session the client begins a new one, which Socket.IO reports to the app. */
   async save(session: SavedSession): Promise<void> {
-    const channel = this.#channelOf(session.pid);
     try {
-      await this.#node.publish(channel, encode(portable(session)));
+      await this.#node.publish(this.#channelOf(session.pid), encode(portable(session)));
     } catch (error) {
       // no warning for a temporary error: the node is stopping or partitioned, and reports that itself
       if ((error as Partial<HalodError>).retry) return;
       warn(this.#node, `the rooms and data of a Socket.IO client cannot be saved for its recovery: ${String(error)}`);
       // an earlier state of the session must not be restored
-      await this.#node.publish(channel, null).catch(() => undefined);
+      await this.delete(session.pid);
     }
+  }
+
+  /** Never rejects. */
+  async delete(pid: string): Promise<void> {
+    this.#beingDeleted.add(pid);
+    await this.#node.publish(this.#channelOf(pid), null).catch(() => undefined);
+    this.#beingDeleted.delete(pid);
   }
 
   /** Returns a session and deletes it. Returns undefined if the client left it too long ago. */
   async take(pid: string): Promise<SavedSession | undefined> {
+    if (this.#beingDeleted.has(pid)) return undefined;
     const channel = this.#channelOf(pid);
     const { messages } = await this.#node.history(channel, { limit: 1 });
     const last = messages.at(-1);
