@@ -253,7 +253,8 @@ export class Authenticator {
       this.#ports.stats.refusedTokens++;
       // tokens expire all the time, and visitors who have not logged in send none
       const isWrong = token + bearer !== '' && !(error instanceof ExpiredToken);
-      if (isWrong) this.#wrongCredentials.count((error as Error).message);
+      if (isWrong && (error as HalodError).code === 'unauthorized')
+        this.#wrongCredentials.count((error as Error).message);
       throw error;
     }
   }
