@@ -58,8 +58,9 @@ const DISCARDING_SINK: SessionSink = { entry() {}, send() {}, close() {} };
 export class LongPoll<M> implements SessionSink {
   readonly messages: M[] = [];
   readonly gaps: { readonly channel: string; readonly reason: GapReason }[] = [];
-  /** Channels that have ended, if the reader has all their messages. */
+  /** Channels that have ended, and in which nothing follows what this poll has got. */
   readonly #ended: string[] = [];
+  readonly #channelsWithMessages = new Set<string>();
   readonly presence: ServerMessage[] = [];
   readonly #request: LongPollRequest;
   readonly #ports: LongPollPorts<M>;
@@ -105,10 +106,15 @@ export class LongPoll<M> implements SessionSink {
       gap: this.gaps.length > 0,
       gaps: unlessEmpty(this.gaps),
       presence: unlessEmpty(this.presence),
-      ended: unlessEmpty(this.#ended),
+      ended: unlessEmpty(this.#ended.filter((channel) => !this.#hasNewsOf(channel))),
       ...this.#fallbacks,
     };
     return `{"messages":[${this.messages.join(',')}],${JSON.stringify(rest).slice(1)}`;
+  }
+
+  /** A reader that sees `ended` stops at once, so it must have had these first. Its next poll then reports the end. */
+  #hasNewsOf(channel: string): boolean {
+    return this.#channelsWithMessages.has(channel) || this.gaps.some((gap) => gap.channel === channel);
   }
 
   // missed messages
@@ -177,6 +183,7 @@ export class LongPoll<M> implements SessionSink {
     while (taken < entries.length && (taken === 0 || this.#missedBytes < LIMITS.pollBytesMax)) {
       const entry = entries[taken++]!;
       this.#missedBytes += entry.data.length;
+      this.#channelsWithMessages.add(channel);
       this.messages.push(this.#ports.render(entry));
     }
     // many polls may be answered in one turn, so a long answer is cut; the next poll continues there
@@ -231,6 +238,7 @@ export class LongPoll<M> implements SessionSink {
 
   entry(entry: Entry): void {
     if (this.#isFinished) return;
+    this.#channelsWithMessages.add(entry.channel);
     if (this.messages.length >= LIMITS.pollMessagesMax) {
       this.#truncated.add(entry.channel);
       if (entry.kind !== 'ephemeral' || entry.key === undefined) return;

@@ -5,7 +5,6 @@ import { StreamPositions } from '../../lib/core/clients/session/stream-positions
 import type { Core } from '../../lib/core/core.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import { LongPoll } from '../../lib/core/long-poll.js';
-import type { Entry } from '../../lib/wire/entry/entry.js';
 import { TestCluster } from './cluster.js';
 
 const CHANNELS = Array.from({ length: 60 }, (_, i) => `c${i}`);
@@ -16,7 +15,7 @@ function startPoll(cluster: TestCluster) {
   const reads: Parameters<Core['history']>[] = [];
   const request = { user: 'ann', grants: ALL_GRANTS, firstConnectedAt: cluster.wallNow, waitMs: 25_000 };
   const timers: number[] = [];
-  const poll = new LongPoll<Entry>(
+  const poll = new LongPoll<string>(
     { ...request, positions: new StreamPositions([...CHANNELS, '@ann']), after: 'start', hasMismatchedPosition: false },
     {
       core: {
@@ -26,7 +25,7 @@ function startPoll(cluster: TestCluster) {
         history: (...read) => void reads.push(read),
       },
       now: () => cluster.now,
-      render: (entry) => entry,
+      render: ({ channel, data }) => JSON.stringify({ channel, data }),
       setTimer: (ms) => timers.push(ms),
       finishSoon() {},
       onFinished() {},
@@ -52,9 +51,10 @@ test('a poll reads all its channels at once, and then only those that have more'
   cluster.run(500);
   const { poll, answerReads } = startPoll(cluster);
   t.deepEqual([answerReads(), answerReads(), answerReads()], [61, 1, 0]);
-  t.is(poll.messages.length, LIMITS.pollMessagesMax);
-  t.is(new Set(poll.messages.map(({ channel }) => channel)).size, CHANNELS.length);
-  const busy = poll.messages.filter(({ channel }) => channel === 'c7').map(({ data }) => Number(data));
+  const messages = poll.messages.map((message) => JSON.parse(message));
+  t.is(messages.length, LIMITS.pollMessagesMax);
+  t.is(new Set(messages.map(({ channel }) => channel)).size, CHANNELS.length);
+  const busy = messages.filter(({ channel }) => channel === 'c7').map(({ data }) => Number(data));
   t.deepEqual(busy, [...busy.keys()]);
 });
 
@@ -75,4 +75,18 @@ test('the user of a poll is present while its reads are slow, and leaves only af
   poll.release(false);
   cluster.run(5_000);
   t.deepEqual([count('join'), count('leave')], [CHANNELS.length, CHANNELS.length]);
+});
+
+test('an answer says that a channel has ended only if it has neither messages nor a gap of it', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  cluster.publish(cluster.nodes[0]!, 'c0', 'last words');
+  cluster.run(500);
+  const { poll, answerReads } = startPoll(cluster);
+  poll.send({ type: 'gap', channel: 'c1', reason: 'size', position: '1~' });
+  for (const channel of ['c0', 'c1', 'c2'])
+    poll.send({ type: 'subscribed', channel, position: '1~', recovered: true, ended: true });
+  answerReads();
+  const { messages, ended } = JSON.parse(poll.answer());
+  t.deepEqual([messages, ended], [[{ channel: 'c0', data: '"last words"' }], ['c2']]);
 });
