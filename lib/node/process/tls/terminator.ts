@@ -2,34 +2,44 @@
  * Accepts TLS connections for an HTTP server, which gets them after the handshake. If there are too many connections in a
  * handshake, the oldest is closed.
  */
-import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { createServer, type Server, type Socket } from 'node:net';
+import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
+import { connectionLimits, descriptorLimit } from '../net/descriptors.js';
 import type { Certificate } from './certificate.js';
+import { HandshakePacer } from './handshake-pacer.js';
 import { verificationProblemOf } from './trust.js';
 
 export class TlsTerminator {
   readonly server: Server;
   readonly #certificate: Certificate;
+  readonly #pacer: HandshakePacer<Socket>;
   /** Connections in a handshake, the oldest first. */
   readonly #handshakes = new Map<string, Socket>();
 
   constructor(certificate: Certificate, onSecure: (socket: TLSSocket) => void) {
     this.#certificate = certificate;
-    this.server = createServer({
+    const tls = createTlsServer({
       ...certificate.serverOptions,
       ALPNProtocols: ['http/1.1'],
       handshakeTimeout: LIMITS.handshakeMs,
-      noDelay: true,
     });
-    this.server.on('connection', (socket) => this.#onConnection(socket));
-    this.server.on('secureConnection', (socket) => {
+    tls.on('connection', (socket) => this.#onHandshakeBegun(socket));
+    tls.on('secureConnection', (socket) => {
       this.#handshakes.delete(connectionName(socket));
       onSecure(socket);
     });
-    this.server.on('tlsClientError', (_error, socket) => socket.destroy());
-    certificate.onChange((options) => this.server.setSecureContext(options));
+    tls.on('tlsClientError', (_error, socket) => socket.destroy());
+    certificate.onChange((options) => tls.setSecureContext(options));
+    // waiting connections borrow the descriptors that are reserved for other nodes
+    const { connections, clients } = connectionLimits(descriptorLimit());
+    this.#pacer = new HandshakePacer((socket) => {
+      if (!socket.destroyed) tls.emit('connection', socket.off('error', ignore));
+    }, connections - clients);
+    this.server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
+      this.#pacer.add(socket.on('error', ignore));
+    });
   }
 
   /** @throws HalodError `forbidden` if nodes must have a certificate, and the other side has shown no valid one */
@@ -47,10 +57,10 @@ export class TlsTerminator {
   }
 
   destroyHandshakes(): void {
-    for (const socket of this.#handshakes.values()) socket.destroy();
+    for (const socket of [...this.#pacer.takeWaiting(), ...this.#handshakes.values()]) socket.destroy();
   }
 
-  #onConnection(socket: Socket): void {
+  #onHandshakeBegun(socket: Socket): void {
     const name = connectionName(socket);
     this.#handshakes.set(name, socket);
     socket.once('close', () => {
@@ -61,6 +71,9 @@ export class TlsTerminator {
     oldest?.destroy();
   }
 }
+
+/** An error destroys the socket, which is all that a waiting connection needs. */
+function ignore(): void {}
 
 /** The same name for a TCP connection and for the TLS connection on top of it, which are different sockets in Node.js. */
 function connectionName({ remoteAddress, remotePort, localPort }: Socket): string {
