@@ -198,11 +198,16 @@ export class Authenticator {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
       if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
       const identified = this.#authorizer.identify(request);
-      return mayBeWrongKey ? identified.catch(this.#mentionKey) : identified;
+      return mayBeWrongKey ? identified.then(this.#countIfAnonymous, this.#mentionKey) : identified;
     }
     if (mayBeWrongKey) this.#wrongCredentials.count(WRONG_KEY);
     return this.#acceptUnverified(credentials, isAnonymous);
   }
+
+  readonly #countIfAnonymous = (principal: Principal): Principal => {
+    if (principal.user === '') this.#wrongCredentials.count('it is not the API key, and the app knows no user by it');
+    return principal;
+  };
 
   /** The node cannot tell a wrong API key from a token of the app's own, so both go to `authenticate`. */
   readonly #mentionKey = (error: HalodError): never => {

@@ -1,7 +1,7 @@
 /**
  * Spreads new TLS handshakes over turns of the event loop. A newcomer costs some milliseconds, in steps that each need an
  * answer from the client. If every turn began a handshake, every turn would also have one of each later step, and the messages of
- * connected users would wait for such a turn at each hop. A turn without work costs almost nothing, so newcomers lose no time.
+ * connected users would wait for such a turn at each hop. A turn without work costs almost nothing, so newcomers hardly wait longer.
  */
 import { Deque } from '../../../core/runtime/memory/deque.js';
 

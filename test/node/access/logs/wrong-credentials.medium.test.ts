@@ -32,11 +32,12 @@ test('many wrong keys or tokens cause one warning, with the reason', async (t) =
   t.is(await reason({ tokenSecret }, 'old'), 'the API key is wrong, or the token is not valid');
   t.regex(await reason({ tokenSecret }, await sign('o'.repeat(40), '1h')), /not signed with a key/);
   t.regex(await reason({ tokenSecret, tokenRequireChannels: true }, await sign(tokenSecret, '1h')), /channels/);
+  t.regex(await reason({ authenticate: () => null }, 'old'), /API key/);
   t.regex(await reason({ authenticate: () => Promise.reject(new Error('no session')) }, 'old'), /API key/);
 });
 
 test('expired and missing tokens, and those that the app accepts, cause none', async (t) => {
   t.deepEqual(await reasonsFor(t, { tokenSecret }, await sign(tokenSecret, '-1h')), []);
   t.deepEqual(await reasonsFor(t, { tokenSecret }), []);
-  t.deepEqual(await reasonsFor(t, { authenticate: () => 'ann' }, 'a-session-id'), []);
+  t.deepEqual(await reasonsFor(t, { authenticate: () => ({ user: 'ann' }) }, 'a-session-id'), []);
 });
