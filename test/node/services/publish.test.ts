@@ -50,8 +50,8 @@ function flakyNode(now?: () => number) {
   const node = { isDown: true, stored: [] as string[] };
   const context = contextOf(({ channel, data, kind, done }) => {
     const isRefused = node.isDown && channel === 'room' && kind !== 'ephemeral';
-    if (!isRefused) node.stored.push(data);
-    setImmediate(done, isRefused ? refusal('copies') : { ok: true, id: data, position: '', copies: 2 });
+    if (!isRefused) node.stored.push(String(data));
+    setImmediate(done, isRefused ? refusal('copies') : { ok: true, id: String(data), position: '', copies: 2 });
   }, now);
   const send = (data: number, channel = 'room', keep = true) =>
     publish(context, draftOf(channel, data, { id: `${data}`, keep }));
