@@ -187,9 +187,12 @@ export class Absences {
       notes.stampOf({ kind: 'failed', node: self, witnesses: hashOf(names) }) === failedAt;
     const haveJournals =
       isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf({ kind: 'forgot', node: id }) < failedAt);
+    // Readers have passed both sides of a partition. Unlike `#partitioned`, the notes survive a restart of all nodes.
+    const isReturningToo = (node: NodeId): boolean =>
+      notes.stampOf({ kind: 'passed', node }) > notes.stampOf({ kind: 'back', node });
     notes.addGapIfNeeded({
       type: 'own-return',
-      hasServedAlone: this.#aloneUpTo > Math.min(failedAt, passedAt),
+      hasServedApart: this.#aloneUpTo > Math.min(failedAt, passedAt) || witnesses.some(isReturningToo),
       hasWitnesses: haveJournals || isNamedBy(witnesses.map((id) => this.#processOf(id))),
       returning: owners.length - witnesses.length,
     });

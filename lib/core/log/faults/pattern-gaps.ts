@@ -19,7 +19,7 @@ export type FaultEvidence =
   /** This node has returned, and readers have advanced without it. */
   | {
       readonly type: 'own-return';
-      readonly hasServedAlone: boolean;
+      readonly hasServedApart: boolean;
       /** The other owners are its witnesses, and still know which stamps they have closed. */
       readonly hasWitnesses: boolean;
       /** The number of nodes that return together, including this one. */
@@ -57,7 +57,7 @@ export function patternGapOf(evidence: FaultEvidence, { acks, copies, missedUpTo
       return evidence.endsPartition || evidence.hasLostMember ? 'now' : null;
     case 'own-return': {
       // both sides of a partition have served, and a reader may have changed sides
-      if (evidence.hasServedAlone) return 'now';
+      if (evidence.hasServedApart) return 'now';
       // only a witness recognises late entries, and the returning nodes may push it out of the holders of a slot
       const areHolders = evidence.returning < Math.max(2, copies);
       return evidence.hasWitnesses && areHolders ? null : 'now';

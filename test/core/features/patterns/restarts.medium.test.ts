@@ -172,6 +172,27 @@ test('a member that was replaced does not make the absence of one more node a pa
   }
 });
 
+test('a partition with readers on both sides gives a gap, also if all nodes restart before it heals', (t) => {
+  const { cluster, position } = afterFirstMessage(4);
+  const [near, , far, farToo] = cluster.nodes;
+  cluster.isolate(far!, farToo!);
+  // real sides do not notice the partition in the same millisecond
+  cluster.stall([far!, farToo!], 2_000);
+  cluster.run(10_000);
+  for (const node of [near, far]) cluster.readAll('order:*', position, node);
+  cluster.run(1_000);
+  for (let i = 0; i < 20; i++) t.true(cluster.send(i, { channel: `order:${i}` }, far).ok);
+  cluster.run(5_000);
+  const during = cluster.readAll('order:*', position, near).position;
+  cluster.readAll('order:*', position, far);
+
+  for (const node of cluster.live) cluster.kill(node);
+  for (const node of [...cluster.nodes]) cluster.restart(node);
+  cluster.rejoin();
+
+  t.true(shown(cluster.readAll('order:*', during).items).includes(GAP_OF_ALL));
+});
+
 test('if all journals lose their ends, only the readers that were in those ends get a gap', (t) => {
   for (const nodes of [1, 3, 5]) {
     const { cluster, position } = afterFirstMessage(nodes);

@@ -6,7 +6,7 @@ const CLUSTER = { acks: 2, copies: 3, missedUpTo: 50 };
 const ONE_COPY = { ...CLUSTER, acks: 1, copies: 1 };
 
 const OWNERS = { type: 'new-owners', endsPartition: false, hasLostMember: false } as const;
-const RETURN = { type: 'own-return', hasServedAlone: false, hasWitnesses: true, returning: 1 } as const;
+const RETURN = { type: 'own-return', hasServedApart: false, hasWitnesses: true, returning: 1 } as const;
 const BACKUP = { type: 'merged-backup', restoredAt: 60, wasTakenOver: true } as const;
 const MERGE = { type: 'merged-cluster', hadReaders: true, owners: 4 } as const;
 const PLACES = { type: 'private-places', upTo: 60, isOwner: false } as const;
@@ -21,7 +21,7 @@ const SITUATIONS: [string, FaultEvidence, number | 'now' | null, typeof CLUSTER?
   ['a node returns to its witnesses', RETURN, null],
   ['the only copy returns to its witnesses', RETURN, null, ONE_COPY],
   ['a node returns to other owners', { ...RETURN, hasWitnesses: false }, 'now'],
-  ['a node returns that has served alone', { ...RETURN, hasServedAlone: true }, 'now'],
+  ['a node returns that has served apart from its witnesses', { ...RETURN, hasServedApart: true }, 'now'],
   ['two nodes return together', { ...RETURN, returning: 2 }, null],
   ['three nodes return together', { ...RETURN, returning: 3 }, 'now'],
   ['all nodes restart', { type: 'restart', lastClosed: 50 }, null],
