@@ -1,7 +1,12 @@
 /** Settings of V8's garbage collector for a process that is only a node. An app that embeds a node keeps its own. */
 import { availableParallelism } from 'node:os';
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import {
+  constants,
+  type NodeGCPerformanceDetail,
+  PerformanceObserver,
+  type PerformanceObserverEntryList,
+} from 'node:perf_hooks';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
  * A minor GC pauses the node for about 1 ms per MiB of live objects, and during a burst most young objects are live. So the
@@ -15,6 +20,8 @@ const SEMI_SPACE_MIB = 8;
 const OLD_GROWTH_MIB = 96;
 /** Below the minimum the heap is so large that a tenth is enough. The maximum is V8's own. */
 const GROWTH_PERCENT = { min: 25, max: 300 } as const;
+/** Half of the growth of external memory after which V8 starts a major GC. */
+const BUFFER_GROWTH_MIB = 32;
 
 export function tuneGarbageCollector(): void {
   // After one slow moment V8 treats messages in flight as long-lived, and creates them in the old generation from then on.
@@ -25,17 +32,51 @@ export function tuneGarbageCollector(): void {
   if (isChosenByOperator) return;
   steerSemiSpace();
   steerOldSpace();
+  // V8 prints an error for a flag that it does not know
+  if (!process.versions.node.startsWith('24.')) return;
   freeBuffersInMinorGcs();
+  steerExternalMemory();
 }
 
 /**
  * V8 starts a minor GC when new buffers add up to a multiple of the flag below. With Node 24's default, the limit for a
- * major GC is reached first, so large messages cause one major GC after another. The flag is set only on Node 24,
- * because V8 prints an error for a flag that it does not know.
+ * major GC is reached first, so large messages cause one major GC after another.
  */
 function freeBuffersInMinorGcs(): void {
-  if (process.versions.node.startsWith('24.'))
-    setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${SEMI_SPACE_MIB}`);
+  setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${SEMI_SPACE_MIB}`);
+}
+
+/**
+ * Node.js reports external memory for each TLS connection, and V8 marks the whole heap whenever that memory has grown by a
+ * fixed amount: after about 600 connections. With the flag below, V8 waits until it has grown by a percentage. Dead
+ * buffers would then pile up too, so the flag is set only while buffers are not what grows.
+ */
+function steerExternalMemory(): void {
+  let lowestMib = 0;
+  let haveBuffersGrown = false;
+  const setFlag = (isSet: boolean): void =>
+    setFlagsFromString(`--${isSet ? '' : 'no-'}external-memory-accounted-in-global-limit`);
+  new PerformanceObserver((list) => {
+    // this figure counts buffers, but not TLS connections
+    const mib = getHeapStatistics().external_memory / 2 ** 20;
+    lowestMib = Math.min(lowestMib, mib);
+    if (!haveBuffersGrown && mib > lowestMib + BUFFER_GROWTH_MIB) {
+      haveBuffersGrown = true;
+      setFlag(false);
+    }
+    for (const { flags } of majorGcsIn(list)) {
+      if (!haveBuffersGrown && flags & constants.NODE_PERFORMANCE_GC_FLAGS_ALL_EXTERNAL_MEMORY) setFlag(true);
+      lowestMib = mib;
+      haveBuffersGrown = false;
+    }
+  }).observe({ entryTypes: ['gc'] });
+}
+
+function majorGcsIn(list: PerformanceObserverEntryList): NodeGCPerformanceDetail[] {
+  return list
+    .getEntries()
+    .flatMap((entry) => (entry as { detail?: NodeGCPerformanceDetail }).detail ?? [])
+    .filter(({ kind }) => kind === constants.NODE_PERFORMANCE_GC_MAJOR);
 }
 
 /** V8 takes the growth as a percentage of the heap, and reads it at the end of each major GC. With 0, V8 chooses the growth. */
@@ -48,8 +89,7 @@ function steerOldSpace(): void {
   };
   update();
   new PerformanceObserver((list) => {
-    const kinds = list.getEntries().map((entry) => (entry as { detail?: NodeGCPerformanceDetail }).detail?.kind);
-    if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) update();
+    if (majorGcsIn(list).length > 0) update();
   }).observe({ entryTypes: ['gc'] });
 }
 
