@@ -187,7 +187,7 @@ export class Absences {
       notes.stampOf({ kind: 'failed', node: self, witnesses: hashOf(names) }) === failedAt;
     const haveJournals =
       isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf({ kind: 'forgot', node: id }) < failedAt);
-    // Readers have passed both sides of a partition. Unlike `#partitioned`, the notes survive a restart of all nodes.
+    // If a witness is returning too, both sides of a partition had readers. Unlike `#partitioned`, notes survive a restart.
     const isReturningToo = (node: NodeId): boolean =>
       notes.stampOf({ kind: 'passed', node }) > notes.stampOf({ kind: 'back', node });
     notes.addGapIfNeeded({

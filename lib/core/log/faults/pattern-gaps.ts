@@ -19,6 +19,7 @@ export type FaultEvidence =
   /** This node has returned, and readers have advanced without it. */
   | {
       readonly type: 'own-return';
+      /** It has served meanwhile too, without its witnesses. */
       readonly hasServedApart: boolean;
       /** The other owners are its witnesses, and still know which stamps they have closed. */
       readonly hasWitnesses: boolean;
