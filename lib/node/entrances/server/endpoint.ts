@@ -11,6 +11,7 @@ import type { PeerLinks } from '../../peers/links/peer-links.js';
 import { addressOf } from '../../peers/links/unproven-links.js';
 import { readTarget } from '../../process/net/target.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../../process/net/ws-internals.js';
+import { keepTlsWritesShort } from '../../process/tls/short-writes.js';
 import { ClientSocket } from '../connections/client-socket.js';
 import type { SocketKeeper } from '../connections/sockets.js';
 import { Pipelining } from '../http/pipelining.js';
@@ -121,6 +122,7 @@ export class HttpEndpoint {
     if (!this.#pipelining.admits(response)) return;
     // `release` makes this connection the last to be closed for room; a pipelined request has no socket yet, and does not count
     if (response.socket !== null) this.#ports.keeper.release(request.socket);
+    keepTlsWritesShort(request.socket);
     this.lastAnswers.onRequest(request, response);
     const isAdmitted = this.#ports.hasRoom() || MONITORING_PATHS.test(request.url ?? '');
     this.#whenServing(() => this.#parts!.router.handle(request, response, isAdmitted));
@@ -183,6 +185,7 @@ export class HttpEndpoint {
       });
       return;
     }
+    keepTlsWritesShort(socket);
     const tunnelName = target.path.startsWith(TUNNEL_PATH) ? target.path.slice(TUNNEL_PATH.length) : null;
     const registered = this.#protocols.get(target.path);
     if (registered === undefined && tunnelName === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
