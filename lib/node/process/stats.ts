@@ -14,8 +14,10 @@ export class Stats {
   channelGaps = 0;
   /** Gaps given to readers of patterns and to workers. */
   patternGaps = 0;
-  /** Current TCP connections on the port, of all kinds. */
+  /** Current TCP connections on the port, of all kinds, except those below. */
   sockets = 0;
+  /** Current TCP connections whose TLS handshake has not finished. */
+  tlsHandshakes = 0;
   /** Current persistent connections of clients. */
   webSockets = 0;
   streams = 0;

@@ -117,7 +117,7 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
   [
     'halod_sockets',
     'Open TCP connections, including those from other nodes and for HTTP requests',
-    ({ stats }) => stats.sockets,
+    ({ stats }) => stats.sockets + stats.tlsHandshakes,
   ],
   [
     'halod_connections_ratio',

@@ -23,6 +23,8 @@ export interface RequestTimeouts {
   readonly idleMs?: number;
 }
 
+type PortStats = Pick<Stats, 'sockets' | 'tlsHandshakes'>;
+
 export const REQUEST_TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 5_000 };
 const SILENCE_TIMEOUT_MS = 120_000;
 const FAST_PATH_WAIT_MS = 1_000;
@@ -35,6 +37,7 @@ export class HttpListener {
   readonly #httpServer: Server;
   /** Accepts the connections. The HTTP server only gets those that `#fastPath` hands over. */
   #netServer: NetServer = createNetServer(SOCKET_OPTIONS, (socket) => this.#accept(socket));
+  readonly #stats: PortStats;
   readonly #sockets: Sockets;
   readonly #fastPath: FastPath;
   readonly endpoint: HttpEndpoint;
@@ -42,7 +45,8 @@ export class HttpListener {
   /** Requests that wait until the port is closed; null unless it is being closed. */
   #waitingForClose: (() => void)[] | null = null;
 
-  constructor(stats: Pick<Stats, 'sockets'>, timeouts: RequestTimeouts) {
+  constructor(stats: PortStats, timeouts: RequestTimeouts) {
+    this.#stats = stats;
     this.#httpServer = createServer({
       headersTimeout: timeouts.headersMs,
       requestTimeout: timeouts.requestMs,
@@ -80,7 +84,7 @@ export class HttpListener {
   /** Resolves with the listener's URL. Rejects if the port is taken. */
   listen(host: string, port: number, certificate: Certificate | null = null): Promise<string> {
     if (certificate !== null) {
-      this.#tls = new TlsTerminator(certificate, (socket) => this.#accept(socket));
+      this.#tls = new TlsTerminator(certificate, this.#stats, (socket) => this.#accept(socket));
       this.#netServer = this.#tls.server;
     }
     avoidHiddenClasses();

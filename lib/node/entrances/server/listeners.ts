@@ -36,7 +36,7 @@ export class Listeners {
     this.#public =
       server === undefined ? new HttpListener(stats, timeouts) : new ServerMount(server, path, stats, checkNode);
     // connections of operators do not count in the metrics, so this listener has its own counter
-    this.#admin = options.adminPort === null ? null : new HttpListener({ sockets: 0 }, timeouts);
+    this.#admin = options.adminPort === null ? null : new HttpListener({ sockets: 0, tlsHandshakes: 0 }, timeouts);
   }
 
   /** URL for operators; '' without `--admin-port`. */

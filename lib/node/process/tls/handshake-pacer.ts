@@ -23,6 +23,10 @@ export class HandshakePacer<Connection> {
     this.#cpuMs = cpuMs;
   }
 
+  get waitingCount(): number {
+    return this.#waiting.length;
+  }
+
   add(connection: Connection): void {
     this.#waiting.push(connection);
     if (this.#spacing === null) setImmediate(this.#onTurn);

@@ -7,6 +7,7 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { connectionLimits, descriptorLimit } from '../net/descriptors.js';
+import type { Stats } from '../stats.js';
 import type { Certificate } from './certificate.js';
 import { HandshakePacer } from './handshake-pacer.js';
 import { verificationProblemOf } from './trust.js';
@@ -14,12 +15,14 @@ import { verificationProblemOf } from './trust.js';
 export class TlsTerminator {
   readonly server: Server;
   readonly #certificate: Certificate;
+  readonly #stats: Pick<Stats, 'tlsHandshakes'>;
   readonly #pacer: HandshakePacer<Socket>;
   /** Connections in a handshake, the oldest first. */
   readonly #handshakes = new Map<string, Socket>();
 
-  constructor(certificate: Certificate, onSecure: (socket: TLSSocket) => void) {
+  constructor(certificate: Certificate, stats: Pick<Stats, 'tlsHandshakes'>, onSecure: (socket: TLSSocket) => void) {
     this.#certificate = certificate;
+    this.#stats = stats;
     const tls = createTlsServer({
       ...certificate.serverOptions,
       ALPNProtocols: ['http/1.1'],
@@ -28,6 +31,7 @@ export class TlsTerminator {
     tls.on('connection', (socket) => this.#onHandshakeBegun(socket));
     tls.on('secureConnection', (socket) => {
       this.#handshakes.delete(connectionName(socket));
+      this.#count();
       onSecure(socket);
     });
     tls.on('tlsClientError', (_error, socket) => socket.destroy());
@@ -36,9 +40,11 @@ export class TlsTerminator {
     const { connections, clients } = connectionLimits(descriptorLimit());
     this.#pacer = new HandshakePacer((socket) => {
       if (!socket.destroyed) tls.emit('connection', socket.off('error', ignore));
+      this.#count();
     }, connections - clients);
     this.server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
       this.#pacer.add(socket.on('error', ignore));
+      this.#count();
     });
   }
 
@@ -60,11 +66,16 @@ export class TlsTerminator {
     for (const socket of [...this.#pacer.takeWaiting(), ...this.#handshakes.values()]) socket.destroy();
   }
 
+  #count(): void {
+    this.#stats.tlsHandshakes = this.#pacer.waitingCount + this.#handshakes.size;
+  }
+
   #onHandshakeBegun(socket: Socket): void {
     const name = connectionName(socket);
     this.#handshakes.set(name, socket);
     socket.once('close', () => {
       if (this.#handshakes.get(name) === socket) this.#handshakes.delete(name);
+      this.#count();
     });
     if (this.#handshakes.size <= LIMITS.tlsHandshakesMax) return;
     const [oldest] = this.#handshakes.values();

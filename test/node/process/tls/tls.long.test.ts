@@ -123,6 +123,21 @@ testWithOpenssl(
   },
 );
 
+testWithOpenssl('halod_sockets counts connections for as long as they are in their TLS handshake', async (t) => {
+  const authority = await Authority.make(t);
+  const node = await startNode(t, await authority.issue('node'));
+  const ca = await authority.readCertificate();
+  const silent = Array.from({ length: 20 }, () => connect(Number(new URL(node.url).port), '127.0.0.1'));
+  await Promise.all(silent.map((socket) => once(socket, 'connect')));
+  const counted = async () => Number(/^halod_sockets (\d+)/m.exec((await ask(node, '/metrics', ca)).text)![1]);
+  t.is(await counted(), 21);
+
+  for (const socket of silent) socket.destroy();
+  let count = await counted();
+  for (let tries = 0; count > 1 && tries < 100; tries++) count = await counted();
+  t.is(count, 1);
+});
+
 testWithOpenssl('connections that never finish their TLS handshake do not lock out clients', async (t) => {
   const authority = await Authority.make(t);
   const node = await startNode(t, await authority.issue('node'));
