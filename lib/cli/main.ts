@@ -329,6 +329,7 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
   if (spec.kind.type === 'flag') {
     if (spec.default === true) command.option(`--no-${spec.name}`, `do not ${spec.help}`);
     else command.option(`--${spec.name}`, spec.help);
+    if (spec.negativeHelp !== undefined) command.option(`--no-${spec.name}`, spec.negativeHelp);
     return;
   }
   const help = `${spec.help}${describeDefaultAndBounds(spec)}`;

@@ -32,6 +32,8 @@ export interface OptionSpec<K extends string = string, V = unknown> {
   /** Nodes with different values refuse each other. */
   readonly clusterWide?: boolean;
   readonly help: string;
+  /** For a flag that can be given in both forms: the help of `--no-NAME`. */
+  readonly negativeHelp?: string;
 }
 
 export const KiB = 1024;

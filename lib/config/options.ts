@@ -135,6 +135,11 @@ export interface NodeOptions {
   readonly tokenAudience: readonly string[];
   /** The issuer that a token must name in `iss`. Required with `tokenJwks`. */
   readonly tokenIssuer: string;
+  /**
+   * With `false`, a client that has neither a verified user nor an API key gets `unauthorized`. `true` lets such clients
+   * in, which is the default, and tells the node not to warn about it.
+   */
+  readonly anonymous: boolean | null;
   /** The URL at which your app says who clients are and what they may do. */
   readonly authUrl: string;
   /** Whether `authUrl` is also asked which channels each user is subscribed to. Default: `false`. */
@@ -233,8 +238,8 @@ export interface NodeOptions {
 export type SecretOption = 'clusterSecret' | 'apiKey' | 'tokenSecret' | 'eventsSecret';
 
 /** A complete set of a node's options, as `CreateNodeOptions` describes them. A single secret need not be in a list. */
-export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync' | 'deployment' | 'messageSize'> &
-  Partial<Pick<NodeOptions, 'fsync'>> & {
+export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync' | 'anonymous' | 'deployment' | 'messageSize'> &
+  Partial<Pick<NodeOptions, 'fsync' | 'anonymous'>> & {
     readonly [K in keyof Pick<NodeOptions, 'deployment'>]?: string | undefined;
   } & {
     readonly [K in keyof Pick<NodeOptions, 'messageSize'>]?: number | string | undefined;

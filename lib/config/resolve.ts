@@ -6,9 +6,11 @@
 import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
 import { completeOptions } from './complete.js';
+import { type Environment, withRepairedNames } from './environment.js';
 import type { OptionSpec } from './kinds.js';
+import { lostSettings, protectingOptions } from './lost-settings.js';
 import { environmentName, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
-import { parseJsonText, readTextFile } from './text.js';
+import { parseJsonText, readTextFile, repeatedKeys } from './text.js';
 import { readSecretsFile, readTyped } from './typed.js';
 import { readValue } from './values.js';
 
@@ -21,11 +23,13 @@ const OTHER_ENVIRONMENT = ['HALOD_CONFIG', 'HALOD_JSON', 'HALOD_LOG', 'HALOD_NOD
 const KUBERNETES_VARIABLE =
   /^HALOD_(?:[A-Z0-9_]+_)?(?:SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/;
 const KUBERNETES_ADDRESS = /^(?:tcp|udp|sctp):\/\//;
+/** What `node --env-file` makes of a file in UTF-16, which is what `>` writes in Windows PowerShell. */
+const UTF_16_MARK = '\ufffd\ufffd';
 
 export interface OptionSources {
   /** Values by option name, only of the options that the user gave. */
   readonly flags: ReadonlyMap<string, unknown>;
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly environment: Environment;
   readonly configFile?: string | undefined;
 }
 
@@ -33,6 +37,8 @@ export interface ResolvedOptions {
   readonly options: NodeOptions;
   /** `--json`, which is an option of the command and not of the node. */
   readonly json: boolean;
+  /** Warnings about settings that keep clients out, and that seem lost. */
+  readonly warnings: readonly string[];
 }
 
 /** The flags, the environment or the config file. Lists of layers begin with the one that wins. */
@@ -44,23 +50,39 @@ interface Layer {
 
 /** @throws OptionError */
 export async function resolveOptions(given: OptionSources): Promise<ResolvedOptions> {
-  const layers = await layersOf(given);
+  const environment = withRepairedNames(given.environment);
+  const { layers, warnings } = await layersOf({ ...given, environment });
   try {
-    const options = completeOptions(await valuesOf(layers));
+    const values = await valuesOf(layers);
+    const options = completeOptions(values);
     const json = await firstValue({ name: 'json', kind: { type: 'flag' } }, layers);
-    return { options, json: json === true };
+    const sources = { environment, readsEnvironment: true, isInAppServer: false };
+    return { options, json: json === true, warnings: [...warnings, ...lostSettings(values, sources)] };
   } catch (error) {
     throw error instanceof OptionError ? withFlagName(error) : error;
   }
 }
 
 /** The options in HALOD_… variables, and in the files that these name. @throws OptionError */
-export async function readEnvironment(environment: OptionSources['environment']): Promise<GivenOptions> {
-  return valuesOf(await layersOf({ flags: new Map(), environment }));
+export async function readEnvironment(environment: Environment): Promise<GivenOptions> {
+  return (await addEnvironment({}, environment)).given;
+}
+
+/** Fills in from the environment what an app has not passed. @throws OptionError */
+export async function addEnvironment(
+  explicit: GivenOptions,
+  environment: Environment,
+): Promise<{ given: GivenOptions; warnings: string[] }> {
+  const { layers, warnings } = await layersOf({ flags: new Map(), environment: withRepairedNames(environment) });
+  const values = await valuesOf(layers);
+  // `tokenSecret: process.env.MISSING` must not hide HALOD_TOKEN_SECRET
+  const hidden = protectingOptions(false).filter(({ key }) => key in values && explicit[key] === undefined);
+  const restored = Object.fromEntries(hidden.map(({ key }) => [key, values[key]]));
+  return { given: { ...values, ...explicit, ...restored }, warnings };
 }
 
 /** Returns a warning for each variable such as `HALOD_API_KEY=first,second`, which looks like a list but counts as one secret. */
-export function joinedSecrets(environment: OptionSources['environment']): string[] {
+export function joinedSecrets(environment: Environment): string[] {
   const variables = OPTIONS.filter(({ kind }) => kind.type === 'secrets').map(({ name }) => environmentName(name));
   return variables
     .filter((variable) => {
@@ -73,18 +95,22 @@ export function joinedSecrets(environment: OptionSources['environment']): string
     );
 }
 
-async function layersOf({ flags, environment, configFile }: OptionSources): Promise<Layer[]> {
+async function layersOf({
+  flags,
+  environment,
+  configFile,
+}: OptionSources): Promise<{ layers: Layer[]; warnings: string[] }> {
   checkEnvironment(environment);
   const layers: Layer[] = [
     { get: (name) => flagValue(flags, name), label: (name) => `--${name}` },
     { get: (name) => environmentValue(environment, name), label: environmentName },
   ];
   const path = configFile ?? readTyped(environment['HALOD_CONFIG'] ?? '', 'HALOD_CONFIG');
-  if (path) {
-    const entries = await readConfigFile(path);
-    layers.push({ get: (name) => entries.get(name), label: (name) => `${name} in ${path}` });
-  }
-  return layers;
+  if (!path)
+    return { layers, warnings: configFile === '' ? ['--config is empty, so this node reads no config file'] : [] };
+  const { entries, repeated } = await readConfigFile(path);
+  layers.push({ get: (name) => entries.get(name), label: (name) => `${name} in ${path}` });
+  return { layers, warnings: repeated.map((key) => `${path} has the key ${key} twice, and only the last one counts`) };
 }
 
 async function valuesOf(layers: readonly Layer[]): Promise<GivenOptions> {
@@ -114,7 +140,7 @@ async function firstValue(spec: Pick<OptionSpec, 'name' | 'kind'>, layers: reado
   return undefined;
 }
 
-async function readConfigFile(path: string): Promise<Map<string, unknown>> {
+async function readConfigFile(path: string): Promise<{ entries: Map<string, unknown>; repeated: string[] }> {
   const text = await readTextFile(path).catch((error: Error) => {
     throw new OptionError('--config', `--config: ${error.message}`);
   });
@@ -132,12 +158,14 @@ async function readConfigFile(path: string): Promise<Map<string, unknown>> {
     if (!known.includes(name))
       throw new OptionError(name, `unknown option ${name} in ${path}${suggestion(name, known)}`);
   }
-  return new Map(Object.entries(parsed));
+  return { entries: new Map(Object.entries(parsed)), repeated: repeatedKeys(text) };
 }
 
-function checkEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
+function checkEnvironment(environment: Environment): void {
   const known = [...optionNames().map(environmentName), ...OTHER_ENVIRONMENT];
   for (const [name, value] of Object.entries(environment)) {
+    if (name.startsWith(UTF_16_MARK))
+      throw new OptionError('env', 'the env file is in UTF-16, of which Node reads no variable; save it as UTF-8');
     if (!name.startsWith('HALOD_') || known.includes(name) || isFromKubernetes(name, value)) continue;
     throw new OptionError(name, `unknown option ${name} in the environment${suggestion(name, known)}`);
   }
@@ -157,7 +185,7 @@ function flagValue(flags: OptionSources['flags'], name: string): unknown {
   return isList ? value.map(read).join() : value.map(read);
 }
 
-function environmentValue(environment: Readonly<Record<string, string | undefined>>, name: string): string | undefined {
+function environmentValue(environment: Environment, name: string): string | undefined {
   const variable = environmentName(name);
   const typed = environment[variable];
   if (typed === undefined) return undefined;

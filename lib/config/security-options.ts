@@ -48,6 +48,12 @@ export const SECURITY_OPTIONS = [
     default: false,
     help: 'refuse tokens without a "channels" claim, which may otherwise allow all shared channels',
   }),
+  option('anonymous', {
+    kind: flag,
+    default: null,
+    help: 'let in clients that have no login, as a node does by default',
+    negativeHelp: 'refuse every client that has neither a verified user nor an API key',
+  }),
   option('authUrl', {
     placeholder: 'URL',
     kind: text(2 * KiB),

@@ -116,6 +116,19 @@ export function parseJsonText(text: string): unknown {
   }
 }
 
+/** The keys that stand twice in one object of valid JSON, in quotes. `JSON.parse` silently keeps only the last value. */
+export function repeatedKeys(json: string): string[] {
+  const openObjects: Set<string>[] = [];
+  const repeated: string[] = [];
+  for (const [token, text = '', colon] of json.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g)) {
+    if (token === '{') openObjects.push(new Set());
+    else if (token === '}') openObjects.pop();
+    else if (colon !== undefined && openObjects.at(-1)!.has(text)) repeated.push(text);
+    else if (colon !== undefined) openObjects.at(-1)!.add(text);
+  }
+  return repeated;
+}
+
 function mistakeIn(found: string): string | undefined {
   if (found.startsWith('"')) return BAD_ESCAPE.test(found) ? 'a single backslash; write \\\\ or /' : undefined;
   if (/^[/#]/.test(found)) return 'a comment';

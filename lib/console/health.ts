@@ -14,7 +14,7 @@ const NAMED_MAX = 3;
 
 /** At least one note, the most urgent first. */
 export function healthOf(cluster: ClusterInfo, sources: readonly SourceStatus[] = []): HealthNote[] {
-  const notes = [...outages(cluster), ...stoppedSources(sources), ...risks(cluster)];
+  const notes = [...outages(cluster), ...openAccess(cluster), ...stoppedSources(sources), ...risks(cluster)];
   if (notes.length > 0) return notes;
   const live = cluster.nodes.filter(isLive).length;
   const copies = countOf(cluster.copies, 'node');
@@ -50,6 +50,14 @@ function failedAndNotReplaced(nodes: ClusterInfo['nodes']): ClusterInfo['nodes']
     const atUrl = nodes.filter((other) => isLive(other) && other.url === url);
     return !(atUrl.length === 1 && atUrl[0]!.generation > generation);
   });
+}
+
+function openAccess({ accessWarnings = [] }: ClusterInfo): HealthNote[] {
+  return accessWarnings.map((text) => ({
+    level: 'warn',
+    title: 'Check who has access',
+    advice: `${text.replace(/^./, (letter) => letter.toUpperCase()).replaceAll('`', '')}.`,
+  }));
 }
 
 function stoppedSources(sources: readonly SourceStatus[]): HealthNote[] {

@@ -4,9 +4,12 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { isMainThread } from 'node:worker_threads';
 import { TIMEOUTS } from '../base/timeouts.js';
 import { completeOptions, usesTokens } from '../config/complete.js';
+import { withRepairedNames } from '../config/environment.js';
+import { lostSettings } from '../config/lost-settings.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
-import { readEnvironment } from '../config/resolve.js';
+import { addEnvironment } from '../config/resolve.js';
 import { Core } from '../core/core.js';
+import { openDoors } from './access/open-doors.js';
 import {
   type AppServer,
   checkPath,
@@ -97,7 +100,7 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
   if (typeof handleSignals !== 'boolean')
     throw new OptionError('handleSignals', 'handleSignals: must be true or false');
   const {
-    env = false,
+    env,
     server,
     path = DEFAULT_PATH,
     use,
@@ -107,14 +110,16 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
     onPublish,
     ...explicit
   } = options;
-  const given = { ...(env ? await readEnvironment(process.env) : {}), ...explicit };
+  const { given, warnings } = env ? await addEnvironment(explicit, process.env) : { given: explicit, warnings: [] };
+  // plain JavaScript may pass `null`, or the `false` of `isProduction && authenticate`
+  const hasLogin = Boolean(authenticate);
   const isMounted = server !== undefined;
   const complete = isMounted
     ? mountedOptions(given, checkPath(path), server)
-    : completeOptions(given, authenticate !== undefined, CREATE_NODE_ONLY_OPTIONS);
+    : completeOptions(given, hasLogin, CREATE_NODE_ONLY_OPTIONS);
   // anyone may reach the app's server, so if the node cannot check who a client is, all clients are anonymous
   const canIdentify = !isMounted || complete.insecure || usesTokens(complete) || complete.authUrl !== '';
-  const identify = authenticate ?? (canIdentify ? undefined : () => null);
+  const identify = authenticate || (canIdentify ? undefined : () => null);
   checkOnPublish(onPublish, complete);
   if (subscriptions && typeof subscriptions !== 'function')
     throw new OptionError('subscriptions', 'subscriptions: must be a function');
@@ -128,7 +133,7 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
     ...(onPublish && { onPublish }),
   };
   const relaysByDefault = isMounted && complete.relay && given.relay === undefined;
-  const usesCookies = authenticate !== undefined || complete.authUrl !== '';
+  const usesCookies = hasLogin || complete.authUrl !== '';
   let awaitsStart = false;
   let shutDown!: ShutDown;
   const node = new Node(
@@ -138,6 +143,7 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
     embedding,
     {
       isApp: true,
+      accessWarnings: [...warnings, ...accessWarningsOf(options, given, complete)],
       // `nuxt dev` starts a new thread while the old one closes
       mayHavePredecessor: mayStart !== undefined && !isMainThread,
       awaitsStart: () => awaitsStart,
@@ -177,6 +183,13 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
     });
   }
   return node;
+}
+
+function accessWarningsOf(options: CreateNodeOptions, given: GivenOptions, complete: NodeOptions): string[] {
+  const { env, server } = options;
+  const environment = env === false ? {} : withRepairedNames(process.env);
+  const sources = { environment, readsEnvironment: Boolean(env), isInAppServer: server !== undefined };
+  return [...lostSettings(given, sources), ...openDoors(complete, options)];
 }
 
 function checkOnPublish(onPublish: unknown, { publishUrl }: NodeOptions): void {

@@ -104,6 +104,12 @@ export class Node extends AppCalls {
     this.#lifecycle.gracefulStop.endDrainAfter(othersHaveEnded);
   }
 
+  /** Ends all connections, and from now on refuses all callers that have no API key. @internal */
+  refuseClients(): void {
+    this.#lifecycle.parts.accessControl.refuseClients();
+    this.#lifecycle.terminateConnections();
+  }
+
   /** @throws Error, for example if the port is taken or a file cannot be read @internal */
   start(): Promise<void> {
     return this.#lifecycle.start();

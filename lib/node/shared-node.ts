@@ -1,5 +1,8 @@
 /** One node for each path in a process, however often a framework loads the module that asks for it. */
+import { protectingOptions, protects } from '../config/lost-settings.js';
 import { OptionError } from '../config/options.js';
+import { addEnvironment } from '../config/resolve.js';
+import { PROTECTING_HOOKS } from './access/open-doors.js';
 import { StandInServer } from './app/stand-in-server.js';
 import { type CreateNodeOptions, createNodeWhen } from './create-node.js';
 import { DEFAULT_PATH } from './entrances/server/embedding.js';
@@ -26,11 +29,12 @@ const NODES = Symbol.for('halod.sharedNodes');
 /**
  * Gives your process one node, on the HTTP server that your framework has started or will start. Every call with the
  * same `path` returns the same node, also after a hot reload and from another bundle. Unless `NODE_ENV` is `production`,
- * the node switches to the hooks and schemas of the latest call.
+ * the node switches to the hooks and schemas of the latest call. If a call adds a hook or an option that keeps clients
+ * out, the node refuses all clients until the process restarts.
  *
  * If a server listens already, the promise waits up to 3 s for the node to serve. Otherwise it resolves at once, and the
  * node starts with the server, so a build starts no node. A start that fails later is reported by the event `failed`.
- * @throws OptionError if an option is not valid
+ * @throws OptionError if an option is not valid, or would keep clients out but comes after a call without options
  * @example
  * ```ts
  * import { sharedNode } from 'halod';
@@ -60,9 +64,34 @@ async function reuse(shared: Shared, options: SharedNodeOptions): Promise<Node> 
   if (process.env['NODE_ENV'] !== 'production') shared.options.reload(options);
   const node = await shared.node;
   const changed = shared.options.needingRestart(options).map((name) => `\`${name}\``);
-  if (changed.length > 0)
-    warn(node, `sharedNode cannot apply the change of ${changed.join(', ')} to its running node; restart the process`);
+  if (changed.length === 0) return node;
+  const problem = `sharedNode cannot apply the change of ${changed.join(', ')} to its running node`;
+  const first = shared.options.forNode;
+  if (isBuild() || !(await addsProtection(options, first))) {
+    warn(node, `${problem}; restart the process`);
+    return node;
+  }
+  node.refuseClients();
+  const effect = `${problem}, which therefore refuses all clients`;
+  if (Object.keys(first).length === 0)
+    throw new OptionError('path', `${effect}; an earlier call had no options, so import the node from one module`);
+  warn(node, `${effect}; restart the process, and give every call the same options`);
   return node;
+}
+
+async function addsProtection(later: SharedNodeOptions, first: SharedNodeOptions): Promise<boolean> {
+  const [wanted, present] = await Promise.all([protectionsOf(later), protectionsOf(first)]);
+  return wanted.some((name) => !present.includes(name));
+}
+
+/** The names of the hooks, schemas and options that keep clients or their messages out. */
+async function protectionsOf(options: SharedNodeOptions): Promise<string[]> {
+  const given = options.env ? (await addEnvironment(options, process.env)).given : options;
+  return [
+    ...PROTECTING_HOOKS.filter((name) => options[name]),
+    ...Object.entries(options.channels ?? {}).flatMap(([pattern, rule]) => (rule?.schema ? `schema ${pattern}` : [])),
+    ...protectingOptions(true).flatMap(({ key }) => (protects(given, key) ? key : [])),
+  ];
 }
 
 /** `forget` is called when the path is free for a new node. */

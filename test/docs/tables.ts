@@ -69,10 +69,10 @@ function lastCell(rows: readonly Row[], firstCell: string): string {
 }
 
 function optionRow(spec: OptionSpec): Row {
-  const isOn = spec.default === true;
+  const isOn = spec.default === true || spec.negativeHelp !== undefined;
   const flag = isOn ? `--no-${spec.name}` : `--${spec.name} ${spec.placeholder}`.trim();
   const choices = spec.kind.type === 'choice' ? ` (${spec.kind.choices.map(code).join(', ')})` : '';
-  const help = isOn ? `do not ${spec.help}` : spec.help;
+  const help = isOn ? (spec.negativeHelp ?? `do not ${spec.help}`) : spec.help;
   return [code(flag), code(isOn ? `${spec.key}: false` : spec.key), defaultOf(spec), prose(help) + choices];
 }
 

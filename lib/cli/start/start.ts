@@ -5,7 +5,7 @@
 
 import cluster from 'node:cluster';
 import type { NodeOptions } from '../../config/options.js';
-import { joinedSecrets, type OptionSources, resolveOptions } from '../../config/resolve.js';
+import { joinedSecrets, type OptionSources, type ResolvedOptions, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
 import { coreOptions } from '../../node/lifecycle/core-options.js';
 import { announcesAbortedJoin } from '../../node/lifecycle/shutdown/successors.js';
@@ -29,14 +29,14 @@ const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 
 export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
   const sources = { flags, environment: process.env, configFile };
-  const { options, json } = await resolveOptions(sources);
-  const running =
-    options.workers > 1 && cluster.isPrimary ? runWorkers(options, json) : runNode(options, json, sources);
+  const resolved = await resolveOptions(sources);
+  const { options, json } = resolved;
+  const running = options.workers > 1 && cluster.isPrimary ? runWorkers(options, json) : runNode(resolved, sources);
   // reported here, because `json` may also come from the environment or the config file
   return running.catch((error: unknown) => reportFailure(error, json ? 'log' : 'text'));
 }
 
-async function runNode(given: NodeOptions, json: boolean, sources: OptionSources): Promise<number> {
+async function runNode({ options: given, json, warnings }: ResolvedOptions, sources: OptionSources): Promise<number> {
   const options = withOwnDirectory(given);
   tuneGarbageCollector();
   const startedAt = performance.now();
@@ -47,6 +47,7 @@ async function runNode(given: NodeOptions, json: boolean, sources: OptionSources
     (allOptions, identity, url, ports) => new Core(coreOptions(allOptions, identity, url), ports),
     {}, // not embedded in an app
     {
+      accessWarnings: warnings,
       onRefused: (refusal) => fail(refusalError(refusal)),
       onMemberChange: (change) => reporter.reportMember(change),
       onAdminAct: (act) => reporter.reportAct(act),

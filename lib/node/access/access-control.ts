@@ -69,6 +69,10 @@ export class AccessControl {
     await this.revoker.open(this.#options.data);
   }
 
+  refuseClients(): void {
+    this.#parts.authenticator.refuseClients();
+  }
+
   stop(): void {
     this.#parts.authenticator.stop();
     this.#parts.expiry.stop();

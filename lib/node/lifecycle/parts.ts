@@ -32,7 +32,7 @@ import { CryptoRandom } from '../process/random.js';
 import { Scheduler } from '../process/scheduler.js';
 import type { Stats } from '../process/stats.js';
 import { Usage } from '../process/usage.js';
-import { Warnings } from '../process/warnings.js';
+import { Warnings, withOptionNames } from '../process/warnings.js';
 import type { GroupService } from '../services/groups/group-service.js';
 import { Trend } from '../services/inspection/trend.js';
 import { RetryOrder } from '../services/retry-order.js';
@@ -145,6 +145,7 @@ export function createContext(parts: NodeParts, identity: Identity, url: string)
     unreached: parts.unreached,
     options,
     url,
+    accessWarnings: (starter.accessWarnings ?? []).map((text) => (starter.isApp ? withOptionNames(text) : text)),
     directUrls: failover ? new DirectUrls(url, options.seeds, failover.usesCookies) : null,
     stats,
     random: parts.random,

@@ -15,6 +15,8 @@ export type CreateCore = (options: NodeOptions, identity: Identity, url: string,
 export interface Starter {
   /** Messages then name options as an app writes them, instead of flags. */
   readonly isApp?: boolean;
+  /** How the options leave the node more open than they were probably meant to. The log and the console show these. */
+  readonly accessWarnings?: readonly string[];
   /** If present, clients that come without a proxy may fail over to other nodes (direct-urls.ts). */
   readonly failover?: { readonly usesCookies: boolean } | undefined;
   /** If true, the node waits for `data` and `adminPort` to be released, instead of failing. */

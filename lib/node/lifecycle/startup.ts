@@ -70,7 +70,7 @@ export class Startup {
 
   /** @throws Error, for example if the port is taken or a file cannot be read */
   async open(): Promise<Opened> {
-    const { options, listeners, accessControl, warnings, lifecycle } = this.#parts;
+    const { options, listeners, accessControl, warnings, starter, lifecycle } = this.#parts;
     this.#listening = listeners.listen();
     const [identity, url] = await Promise.all([this.#write(() => loadIdentity(options)), this.#listening]);
     const { id } = identity;
@@ -80,7 +80,7 @@ export class Startup {
       return this.#disk;
     });
     await accessControl.start();
-    for (const text of hiddenRules(options.channels)) warnings.warn(text);
+    for (const text of [...(starter.accessWarnings ?? []), ...hiddenRules(options.channels)]) warnings.warn(text);
     const context = createContext(this.#parts, identity, url);
     const sources = options.sources.length > 0 ? await this.#loadSources(context) : null;
     await listeners.prepare(context, { accept: (ws, request) => lifecycle.run.links.accept(ws, request) });

@@ -2,7 +2,7 @@
  * Identifies the sender of a request. An app sends the API key or a limited key. A user sends a token, or is
  * identified by the app's `authenticate`. Without token settings or `authenticate`, a client can claim to be any user.
  * Such a client may only read if the node has an API key and no `authorize`. At an embedded node, it is anonymous
- * if it comes through a proxy.
+ * if it comes through a proxy. With `anonymous: false`, such a claim does not count.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -40,6 +40,8 @@ export interface Access extends Principal {
 }
 
 const WRONG_KEY = 'the API key is wrong';
+const NO_LOGIN = 'a login is required';
+const NO_WAY_TO_LOG_IN = `${NO_LOGIN}, but this node cannot check one; give it tokens, an auth URL or authenticate`;
 
 const looksLikeJwt = (text: string): boolean => text.split('.').length === 3;
 
@@ -59,6 +61,9 @@ export class Authenticator {
   readonly #authorizer: Authorizer;
   readonly #ports: AuthenticatorPorts;
   readonly #wrongCredentials: WrongCredentials;
+  readonly #needsLogin: boolean;
+  readonly #isInsecure: boolean;
+  #refusesClients = false;
 
   constructor(options: NodeOptions, authorizer: Authorizer, ports: AuthenticatorPorts) {
     this.#authorizer = authorizer;
@@ -67,6 +72,8 @@ export class Authenticator {
     const keySetFailed = (): void => void ports.stats.keySetFailures++;
     this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved, keySetFailed }) : null;
     this.#ports = ports;
+    this.#needsLogin = options.anonymous === false;
+    this.#isInsecure = options.insecure;
     this.#wrongCredentials = new WrongCredentials(ports.warn);
     this.proxyGuard = new ProxyGuard(options, authorizer, ports.isEmbedded === true, ports.warn);
   }
@@ -82,7 +89,8 @@ export class Authenticator {
   /** Whether every client that connects directly may do what apps may do. */
   get trustsEveryone(): boolean {
     const { authenticates, authorizes } = this.#authorizer;
-    return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes;
+    const isClosed = this.#needsLogin || this.#refusesClients;
+    return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes && !isClosed;
   }
 
   /** What a WebSocket passes to `authenticate` later: its upgrade request, or null to save memory if a token alone decides. */
@@ -116,6 +124,11 @@ export class Authenticator {
     return (await this.#tokens?.reloadKeySet()) ?? false;
   }
 
+  /** For a node that lacks a protection which its app has asked for. Clients keep trying, and return after a restart. */
+  refuseClients(): void {
+    this.#refusesClients = true;
+  }
+
   stop(): void {
     this.#tokens?.stop();
   }
@@ -131,12 +144,14 @@ export class Authenticator {
       if (error instanceof HalodError) this.#ports.userLog?.onUnidentified(credentials, error, request?.url);
       throw error;
     };
+    const admit = (client: Principal): Access => {
+      if (this.#needsLogin && client.user === '' && !client.grants.isApp) throw this.#noLogin(NO_LOGIN, credentials);
+      // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
+      return this.#checkNotRevoked({ firstConnectedAt, ...client });
+    };
     try {
       const identified = this.#identify(credentials, request);
-      if (identified instanceof Promise)
-        return identified.then((client) => this.#checkNotRevoked({ firstConnectedAt, ...client })).catch(refuse);
-      // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
-      return this.#checkNotRevoked({ firstConnectedAt, ...identified });
+      return identified instanceof Promise ? identified.then(admit).catch(refuse) : admit(identified);
     } catch (error) {
       return refuse(error);
     }
@@ -171,6 +186,12 @@ export class Authenticator {
     return refuse(new HalodError('forbidden', 'the token is for another channel, user or client'));
   }
 
+  #noLogin(why: string, { bearer }: Credentials): HalodError {
+    this.#ports.stats.refusedTokens++;
+    const mayBeWrongKey = bearer !== '' && !looksLikeJwt(bearer);
+    return new HalodError('unauthorized', mayBeWrongKey ? `${why}; if an API key was sent, it is wrong` : why);
+  }
+
   #checkNotRevoked(access: Access): Access {
     try {
       this.#ports.permissions().checkNotRevoked(access);
@@ -188,6 +209,7 @@ export class Authenticator {
     // acting as a user would let a limited key read that user's channel, and publish in that user's name
     if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
+    if (this.#refusesClients) throw new HalodError('unavailable', 'the server must be restarted; its log says why');
     const isAnonymous = request !== null && this.proxyGuard.screenClient(request);
     const mayBeWrongKey = bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer);
     const appIdentifies = this.#authorizer.authenticates && request !== null;
@@ -218,8 +240,12 @@ export class Authenticator {
   };
 
   /** For a node that has neither token settings nor `authenticate`. */
-  #acceptUnverified({ bearer, user: claimed }: Credentials, isAnonymous: boolean): Principal {
-    const user = isAnonymous ? '' : checkUser(claimed);
+  #acceptUnverified(credentials: Credentials, isAnonymous: boolean): Principal {
+    const { bearer } = credentials;
+    const user = isAnonymous ? '' : checkUser(credentials.user);
+    // any visitor can claim a name, so a node that has lost its token secret must not take that for a login
+    if (this.#needsLogin && !this.#isInsecure) throw this.#noLogin(NO_WAY_TO_LOG_IN, credentials);
+    if (this.#needsLogin && user === '') throw this.#noLogin(NO_LOGIN, credentials);
     if (this.#authorizer.authorizes || isAnonymous)
       return { user, grants: this.#authorizer.createGrants({ user }), info: '', keyId: '' };
     // this node has no API key, so every client may do what apps may do

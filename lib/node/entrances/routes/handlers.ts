@@ -46,6 +46,7 @@ export interface ChannelCallContext
     PatternContext,
     GroupCallContext {
   readonly adminLog: AdminLog;
+  readonly accessWarnings: readonly string[];
 }
 
 /** Answers once every message is stored or has failed. JSON data is passed on as the text that came in. */
@@ -188,8 +189,10 @@ export function user(call: Call): void {
   chargeAndSend(call, () => JSON.stringify({ user: call.access.user }));
 }
 
-export function cluster(call: Call, { core }: CoreAccess): void {
-  chargeAndSend(call, () => JSON.stringify(core.cluster()));
+export function cluster(call: Call, { core, accessWarnings }: ChannelCallContext): void {
+  // a user with a token may read the cluster too, but must not learn what is left open
+  const showsWarnings = call.access.grants.isApp && accessWarnings.length > 0;
+  chargeAndSend(call, () => JSON.stringify({ ...core.cluster(), ...(showsWarnings && { accessWarnings }) }));
 }
 
 export async function group(call: Call, context: ChannelCallContext): Promise<void> {

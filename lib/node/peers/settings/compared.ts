@@ -21,6 +21,7 @@ const PLAIN: readonly string[] = [
   'tokenLifetimeMs',
   'tokenRequireChannels',
   'authSubscriptions',
+  'anonymous',
   'origins',
   'insecure',
   'mutualTls',
@@ -59,6 +60,7 @@ export async function digestsOf(options: NodeOptions): Promise<Announcement['set
 function comparedPartOf(options: NodeOptions, key: keyof NodeOptions): unknown {
   if (key === 'sockets') return [...readSockets(options.sockets).keys()];
   if (key === 'sources') return options.sources.map(({ name, channel }) => JSON.stringify([name, channel]));
+  if (key === 'anonymous') return options.anonymous !== false;
   if (key !== 'channels') return options[key];
   return Object.entries(options.channels)
     .filter(([, { keys, presence }]) => keys !== undefined || presence !== undefined)
