@@ -119,6 +119,32 @@ test.serial('a reload replaces hooks and schemas, and names the options that nee
   t.regex(warnings.join(), /the change of `history`, `authorize` .* restart/);
 });
 
+test.serial('after a call without options, a call with a login fails, and the node refuses all clients', async (t) => {
+  const app = await listen(t);
+  await (await share(t)).publish('room', 'private');
+  const socket = new TestSocket(t, `${app.url}/v1/ws?channel=room`);
+  await socket.waitFor('subscribed');
+  await t.throwsAsync(sharedNode({ authenticate: () => null }), { message: /an earlier call had no options/ });
+  await socket.waitForClose();
+  t.is((await call(app, '/v1/history/room')).status, 503);
+});
+
+for (const [what, added, status] of [
+  ['authorize', { authorize: () => false }, 503],
+  ['anonymous: false', { anonymous: false }, 503],
+  ['a schema', { channels: { room: { schema: z.string() } } }, 503],
+  ['a secret in the environment', { env: true }, 503],
+  ['a longer history', { history: 5_000 }, 200],
+] as const)
+  test.serial(`after a reload that adds ${what}, clients get ${status}`, async (t) => {
+    const app = await listen(t);
+    const node = (await share(t, { anonymous: true })).on('warning', () => undefined);
+    await node.history('room');
+    setVariable(t, 'HALOD_TOKEN_SECRET', 'the secret of this test');
+    t.is(await sharedNode({ anonymous: true, ...added }), node);
+    t.is((await call(app, '/v1/history/room')).status, status);
+  });
+
 test.serial('a failing async check of zod refuses the message, and leaves no unhandled rejection', async (t) => {
   const app = await listen(t);
   const schema = z.string().refine(() => Promise.reject(new Error('the database is down')));
