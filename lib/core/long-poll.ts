@@ -159,6 +159,9 @@ export class LongPoll<M> implements SessionSink {
         if (!result.ok) return this.finish(result.error);
         results.set(channel, result.value);
         if (--unanswered > 0) return;
+        // a poll that is catching up has no session, which a revocation would close
+        const revoked = core.permissions.refusalOf(this.#request);
+        if (revoked !== null) return this.finish(revoked.toBody());
         const refused = positions.channels.find((each) => !core.permissions.maySubscribe(this.#request, each));
         if (refused === undefined) then();
         else this.finish(core.permissions.refuseReading(this.#request, refused).toBody());

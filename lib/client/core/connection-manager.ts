@@ -56,6 +56,9 @@ export class ConnectionManager {
   #previous: Connection | undefined;
   /** Until this time, new connections ask for `relay`, because a redirect may lead back to a node that cannot serve this client. */
   #relayUntil = 0;
+  /** Set while the client finds out whether its current cookies still identify this user. */
+  #doubtedUser: string | undefined;
+  #mayDoubtAt = 0;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, core: ManagedCore) {
     this.#relay = options.relay ?? false;
@@ -80,6 +83,9 @@ export class ConnectionManager {
 
   onConnected(c: Connection, m: ServerMessageOf<'connected'>, now: number): void {
     const wasReady = c.phase === 'ready';
+    if ((this.#doubtedUser ?? m.user) !== m.user)
+      return void this.#core.handleRefusal(CLOSE.unauthorized, 'the session has ended', now);
+    this.#doubtedUser = undefined;
     c.onConnected(m, now);
     if (wasReady) return this.#onNodeChange(c, m);
     this.#previous = c;
@@ -187,13 +193,17 @@ export class ConnectionManager {
       return this.#onMainReady(main, now, `the new connection was lost (${code})`);
     }
     this.main = null;
+    // the node knows only the cookies with which the connection was opened, and the app may have replaced them since
+    const triesCookies =
+      reaction === 'token' && c.phase === 'ready' && !!c.user && !token.isUsed && now >= this.#mayDoubtAt;
+    if (triesCookies) [this.#doubtedUser, this.#mayDoubtAt] = [c.user, now + CLIENT_LIMITS.stableMs];
     // a relayed client looks for the owner by connecting to the same node again, which would be just as silent
     if (isSilent && c.relay && this.next?.url === c.url && !this.next.relay && this.next.phase !== 'ready') {
       this.#core.disconnect(this.next, CLOSE.normal, reason);
       this.next = null;
     }
     if (this.next) return this.#promoteNext(now);
-    if (this.#core.handleRefusal(code, reason, now))
+    if (!triesCookies && this.#core.handleRefusal(code, reason, now))
       return this.#setState({ state: 'connecting', reason: 'the token was refused' });
     if (token.shouldRenewAfter(c, code)) token.set(undefined);
     const wasReady = c.phase === 'ready';

@@ -28,6 +28,10 @@ export class Token {
     if (typeof options.token === 'object') this.value = options.token.value;
   }
 
+  get isUsed(): boolean {
+    return this.#isRenewable || this.value !== undefined;
+  }
+
   /** Whether the application must provide a token before a connection is opened. */
   get isMissing(): boolean {
     return this.#isRenewable && this.value === undefined;

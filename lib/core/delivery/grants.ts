@@ -23,6 +23,13 @@ export interface Grants {
   readonly decisions?: Decisions;
   /** Present if the app chooses the user's channels. The client may read these, whatever the other fields say. */
   readonly chosen?: ChosenGrants;
+  /** Present if an app has identified the user by the client's request. */
+  readonly login?: LoginGrant;
+}
+
+export interface LoginGrant {
+  /** Why the client must not go on after a `reauthenticate`; null if it may. */
+  readonly refusal: HalodError | null;
 }
 
 export interface ChosenGrants {

@@ -1,9 +1,11 @@
 /** What the core needs from its host, which is a real node or the simulator, and what it reports to that host. */
+
 import type { HalodError } from '../../base/errors.js';
 import type { AppendResult, NewMessage } from '../../wire/entry/entry.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import type { ClusterEvent } from '../cluster/events.js';
 import type { SavedMembership } from '../cluster/membership/memory.js';
+import type { Grants } from '../delivery/grants.js';
 import type { CommitWatcher, JournalPort } from '../log/ports.js';
 import type { Random } from '../runtime/random.js';
 
@@ -24,6 +26,8 @@ export interface DrainProgress {
 
 /** A byte stream between a client and an address in the option `sockets`. Such a client has no session. */
 export interface OpenSocket {
+  readonly user: string;
+  readonly grants: Grants;
   /** Closes the socket if its client has lost access. */
   enforce(): void;
 }
@@ -37,6 +41,8 @@ export interface NodePorts {
   revocationsChanged?(): void;
   /** Present if the app chooses its users' channels. Calls `done`, in a later step, once their clients have the new ones. */
   readonly chooseAgain?: ((users: readonly string[], done: () => void) => void) | undefined;
+  /** Asks the app again who these connections of the user are. Calls `done`, in a later step, once their grants say so. */
+  readonly reauthenticate?: (user: string, connections: readonly Grants[], done: () => void) => void;
   /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */
   readonly onRefusal?: (account: string, error: HalodError) => void;
   /** Asked before a message that may be large enters the cluster at this node. Returns a refusal, or null to accept it. */

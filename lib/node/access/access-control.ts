@@ -2,6 +2,7 @@
 
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
+import type { Grants } from '../../core/delivery/grants.js';
 import type { Identity } from '../peers/identity.js';
 import { append } from '../process/core-queries.js';
 import type { Stats } from '../process/stats.js';
@@ -36,6 +37,7 @@ export class AccessControl {
   readonly #options: NodeOptions;
   readonly #ports: AccessControlPorts;
   readonly #parts: AccessParts;
+  readonly #service: AuthService | undefined;
 
   /** `appCallbacks`: those of the app that embeds this node. Each takes precedence over `--auth-url` or `--publish-url`. */
   constructor(options: NodeOptions, appCallbacks: AppCallbacks, ports: AccessControlPorts) {
@@ -44,6 +46,7 @@ export class AccessControl {
     this.#ports = ports;
     const permissions = (): Core['permissions'] => core().permissions;
     const service = options.authUrl === '' ? undefined : new AuthService(options, warn, stats);
+    this.#service = service;
     const callbacks = service === undefined ? appCallbacks : { ...service, ...appCallbacks };
     const chooser = service && options.authSubscriptions && !appCallbacks.subscriptions ? service : appCallbacks;
     this.choices = new Choices(chooser, options.clientChannels, ports);
@@ -67,6 +70,12 @@ export class AccessControl {
   async start(): Promise<void> {
     await this.#parts.authenticator.start();
     await this.revoker.open(this.#options.data);
+  }
+
+  /** Resolves once the grants of each connection say whether its session has ended. */
+  reauthenticate(user: string, connections: readonly Grants[]): Promise<void> {
+    this.#service?.forgetIdentitiesOf(user);
+    return this.#parts.authorizer.logins.onLogout(user, connections);
   }
 
   refuseClients(): void {

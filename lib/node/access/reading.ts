@@ -46,8 +46,9 @@ export async function logIfUndecided<T>(
   }
 }
 
-/** @throws HalodError `forbidden` */
+/** @throws HalodError `forbidden`, or why the client may no longer be connected */
 export function checkMayRead(client: ClientAccess, channel: string, { core, userLog }: ReadingContext): void {
+  core.permissions.checkNotRevoked(client);
   if (core.permissions.maySubscribe(client, channel)) return;
   const refusal = core.permissions.refuseReading(client, channel);
   userLog.onRefusal(client.user, 'subscribe', channel, refusal);

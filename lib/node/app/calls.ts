@@ -392,6 +392,15 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return this.context.revoker.refresh(user);
   }
 
+  /**
+   * Call it after a logout. Every node runs `authenticate`, or asks the auth URL, again for each of the user's connections.
+   * Those whose session has ended are closed, and the others go on undisturbed. It does not affect clients with a token.
+   */
+  async reauthenticate(user: string): Promise<RevocationResult> {
+    await this.#ready;
+    return this.context.revoker.reauthenticate(user);
+  }
+
   /** Ends a user's access to a channel, on all nodes, until a later token or `authorize` allows it again. */
   async kick(user: string, channel: string, options?: KickOptions): Promise<RevocationResult> {
     await this.#ready;

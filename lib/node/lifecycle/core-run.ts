@@ -111,7 +111,8 @@ export class CoreRun {
 
   #corePorts(): NodePorts {
     const { node, stats, log, warnings, scheduler, usage, boundary, listeners, writes, trend, starter } = this.#parts;
-    const { choices, revoker } = this.#parts.accessControl;
+    const { accessControl } = this.#parts;
+    const { choices, revoker } = accessControl;
     const { identity, url, disk, context } = this.opened;
     return {
       random: this.#parts.random,
@@ -121,6 +122,8 @@ export class CoreRun {
       chooseAgain: choices.isEnabled
         ? (users, done) => choices.refresh(users, () => this.#ports.step(done))
         : undefined,
+      reauthenticate: (user, connections, done) =>
+        void accessControl.reauthenticate(user, connections).then(() => this.#ports.step(done)),
       openSockets: () => listeners.sockets?.tunnels,
       sendFrame: (peer, url, bytes) => {
         stats.framesOut++;

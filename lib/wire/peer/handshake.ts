@@ -98,7 +98,7 @@ export interface Hello {
  * previous release, so that a cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and
  * the new form is sent only to nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 5, oldestWire: 2 } as const;
+export const WIRE_VERSIONS = { wire: 6, oldestWire: 2 } as const;
 /** Nodes of this version or a later one read the parts `summary`, `survivors` and `ids` of a push. */
 export const WIRE_WITH_SUMMARY = 3;
 /** Nodes of this version or a later one read `slackMs` in a push. */

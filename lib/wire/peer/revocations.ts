@@ -6,6 +6,14 @@ import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueO
 
 export const REVOCATIONS_FROM = 80;
 
+/**
+ * As the `channel` of a `disconnect`, this limits it to the connections whose session has ended. No real channel has a
+ * control character. Earlier releases store and pass on such an entry, but it has no effect there.
+ */
+export const IF_LOGGED_OUT = '\0';
+/** Nodes of this version or a later one act on `IF_LOGGED_OUT`. */
+export const WIRE_WITH_LOGOUTS = 6;
+
 /** What is revoked. */
 export type RevocationKind =
   | 'disconnect' // the connections of a user
@@ -21,7 +29,7 @@ const revocation = record(
     kind: indexIn<RevocationKind>(['disconnect', 'kick', 'user', 'token', 'refresh']),
     /** The user, or the id of the token. */
     subject: textUpTo(LIMITS.revokedNameBytesMax),
-    /** The channel of a kick; otherwise ''. */
+    /** The channel of a kick, or `IF_LOGGED_OUT`; otherwise ''. */
     channel: textUpTo(LIMITS.channelBytesMax),
     /** Of two revocations of the same thing, the one with the higher version applies. */
     version: raisable,

@@ -2,8 +2,9 @@
  * Ends the connections and subscriptions that new revocations forbid. A revocation for one user applies at once. The other kinds
  * need a pass, in slices, over all sessions. Each pass also checks the sockets, which are connections without a session.
  */
-import { CLOSE, HalodError } from '../../../base/errors.js';
+import { CLOSE } from '../../../base/errors.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
+import type { Grants } from '../../delivery/grants.js';
 import type { BaseParts } from '../../host/base-parts.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { Session } from '../session/session.js';
@@ -48,6 +49,12 @@ export class Enforcement {
     this.#run(COST_PER_SHARE);
   }
 
+  /** The grants of the user's sessions and sockets. */
+  connectionsOf(user: string): Grants[] {
+    const sockets = [...(this.#parts.ports.openSockets?.() ?? [])].filter((socket) => socket.user === user);
+    return [...this.#parts.sessions.ofUser(user), ...sockets].map(({ grants }) => grants);
+  }
+
   /** Calls back once all revocations so far are enforced, which is usually at once. */
   whenDone(onDone: () => void): void {
     const last = this.#next ?? this.#running;
@@ -86,14 +93,11 @@ export class Enforcement {
   }
 }
 
-/** Closes the session if its token was revoked or the app disconnected its user. Returns whether it did. */
+/** Closes the session if its token or login is no longer valid, or the app disconnected its user. Returns whether it did. */
 export function closeIfRevoked(session: Session, permissions: Permissions, now: number): boolean {
-  try {
-    permissions.checkNotRevoked(session);
-    return false;
-  } catch (error) {
-    if (!(error instanceof HalodError)) throw error;
-    session.close(error.code === 'unauthorized' ? CLOSE.unauthorized : CLOSE.forbidden, error.message, now);
-    return true;
-  }
+  const refusal = permissions.refusalOf(session);
+  if (refusal === null) return false;
+  const codeIfFinal = refusal.code === 'unauthorized' ? CLOSE.unauthorized : CLOSE.forbidden;
+  session.close(refusal.retry ? CLOSE.draining : codeIfFinal, refusal.message, now);
+  return true;
 }

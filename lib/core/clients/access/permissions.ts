@@ -13,9 +13,17 @@ export class Permissions {
     this.#onRefusal = onRefusal;
   }
 
-  /** @throws HalodError `unauthorized` if the client's token was revoked, `forbidden` if the app disconnected its user */
+  /**
+   * Why the client may not be connected: `unauthorized` if its token was revoked or its session has ended, `forbidden` if
+   * the app disconnected its user, and a temporary error if the app has not confirmed its session. Null if it may.
+   */
+  refusalOf(client: ClientAccess): HalodError | null {
+    return this.#revocations.refusalOf(client) ?? client.grants.login?.refusal ?? null;
+  }
+
+  /** @throws HalodError the result of `refusalOf` */
   checkNotRevoked(client: ClientAccess): void {
-    const refusal = this.#revocations.refusalOf(client);
+    const refusal = this.refusalOf(client);
     if (refusal !== null) throw refusal;
   }
 

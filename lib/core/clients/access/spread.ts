@@ -6,7 +6,13 @@
 
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { encodeRevocations, type Revocation, type RevocationMessage } from '../../../wire/peer/revocations.js';
+import {
+  encodeRevocations,
+  IF_LOGGED_OUT,
+  type Revocation,
+  type RevocationMessage,
+  WIRE_WITH_LOGOUTS,
+} from '../../../wire/peer/revocations.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
 import type { PeerRequest } from '../../runtime/peer-requests.js';
 import type { Enforcement } from './enforcement.js';
@@ -14,18 +20,18 @@ import type { RevocationRequest, Revocations } from './revocations.js';
 
 /** A call to `revoke` is answered after at most `answerMs`. */
 export const REVOKE_TIMES = { answerMs: 1_000, digestMs: 2_000 } as const;
-/** A `refresh` that makes the app choose channels also waits for the app, and for the positions of the added channels. */
-const CHOOSING_MS = TIMEOUTS.appAnswerMs + TIMEOUTS.readMs;
+/** `reauthenticate` also waits for the app. So does a `refresh` with chosen channels, and then for their positions. */
+const ASKING_APP_MS = TIMEOUTS.appAnswerMs + TIMEOUTS.readMs;
 /** As `req`: the sender waits for no confirmation. */
 const NO_REQUEST = 0;
 
-/** The result of `disconnect`, `kick` and `refresh`. */
+/** The result of `disconnect`, `kick`, `reauthenticate` and `refresh`. */
 export interface RevocationResult {
   /** The number of nodes that have applied the call, including this one. */
   readonly nodes: number;
   /**
-   * The number of live nodes that have not confirmed the call within a second, or within 15 s for a `refresh` with
-   * `subscriptions`. They apply it once they can be reached.
+   * The number of live nodes that have not confirmed the call within a second, or within 15 s for `reauthenticate`,
+   * and for a `refresh` with `subscriptions`. They apply it once they can be reached.
    */
   readonly missing: number;
 }
@@ -36,6 +42,10 @@ export interface SpreadParts extends DeliveryParts {
 }
 
 type Merged = Extract<RevocationMessage, { type: 'revocations-merged' }>;
+
+function isLogout({ channel }: Revocation): boolean {
+  return channel === IF_LOGGED_OUT;
+}
 
 export class RevocationSpread {
   readonly #parts: SpreadParts;
@@ -50,19 +60,23 @@ export class RevocationSpread {
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void): void {
     const entry = this.#parts.revocations.add(request);
     this.#apply([entry]);
-    const { self, directory, ports, requests } = this.#parts;
+    const { self, directory, network, ports, requests } = this.#parts;
+    const asksApp = isLogout(entry) || (entry.kind === 'refresh' && ports.chooseAgain !== undefined);
     const toAll: PeerRequest<Merged> = {
       send: (to, req) => {
         if (to === self) this.#whenApplied([entry], () => requests.onAnswer(self, { type: 'revocations-merged', req }));
         else this.#send(to, { type: 'revocations', req, wantsYours: false, items: [entry] });
       },
       answerTypes: ['revocations-merged'],
-      timeoutMs: entry.kind === 'refresh' && ports.chooseAgain ? CHOOSING_MS : REVOKE_TIMES.answerMs,
+      timeoutMs: asksApp ? ASKING_APP_MS : REVOKE_TIMES.answerMs,
       endsOn: ['link-down'],
     };
-    requests.askAll([...directory.livePeers(), self], toAll, (applied, missing) =>
-      answer({ nodes: applied.size, missing: missing.size }),
-    );
+    requests.askAll([...directory.livePeers(), self], toAll, (confirmed, missing) => {
+      const ignores = (node: NodeId): boolean =>
+        isLogout(entry) && (network.wireOf(node) ?? WIRE_WITH_LOGOUTS) < WIRE_WITH_LOGOUTS;
+      const ignoring = [...confirmed.keys()].filter(ignores).length;
+      answer({ nodes: confirmed.size - ignoring, missing: missing.size + ignoring });
+    });
   }
 
   #apply(added: readonly Revocation[]): void {
@@ -70,12 +84,27 @@ export class RevocationSpread {
     this.#parts.ports.revocationsChanged?.();
   }
 
-  /** Lets the app choose the channels of refreshed users, and calls `done` once all revocations so far are in effect. */
+  /** Asks the app about the users who were refreshed or logged out, and calls `done` once all revocations so far are in effect. */
   #whenApplied(entries: readonly Revocation[], done: () => void): void {
     const { enforcement, ports } = this.#parts;
+    let pending = 1;
+    const onAnswered = (): void => {
+      if (--pending === 0) enforcement.whenDone(done);
+    };
     const users = entries.filter(({ kind }) => kind === 'refresh').map(({ subject }) => subject);
-    if (users.length === 0 || ports.chooseAgain === undefined) enforcement.whenDone(done);
-    else ports.chooseAgain(users, () => enforcement.whenDone(done));
+    if (users.length > 0 && ports.chooseAgain !== undefined) {
+      pending++;
+      ports.chooseAgain(users, onAnswered);
+    }
+    for (const logout of entries.filter(isLogout)) {
+      if (ports.reauthenticate === undefined) break;
+      pending++;
+      ports.reauthenticate(logout.subject, enforcement.connectionsOf(logout.subject), () => {
+        enforcement.enforce([logout]);
+        onAnswered();
+      });
+    }
+    onAnswered();
   }
 
   /** A peer that may have just started needs all revocations before it serves clients. */

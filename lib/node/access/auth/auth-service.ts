@@ -28,12 +28,19 @@ const IDENTITIES_MAX = 10_000;
 /** Questions about channels may use only a share of the concurrent calls, so that new clients can still be identified. */
 const OPEN_CHANNEL_CALLS_MAX = LIMITS.authCallsMax / 4;
 
+interface CachedIdentity {
+  readonly identity: Promise<ClientIdentity | null>;
+  readonly expiresAt: number;
+  /** Undefined until the app has answered. */
+  user?: string;
+}
+
 export class AuthService implements Required<Pick<AppCallbacks, 'authenticate' | 'authorize'>> {
   /** The API key is read from here at each call, because a reload replaces it. */
   readonly #options: Pick<NodeOptions, 'authUrl' | 'apiKey'>;
   readonly #warn: (text: string) => void;
   readonly #stats: Stats;
-  readonly #identities = new Map<string, { identity: Promise<ClientIdentity | null>; expiresAt: number }>();
+  readonly #identities = new Map<string, CachedIdentity>();
   readonly #clientAddresses: ClientAddresses;
   #openCalls = 0;
   readonly #openIdentityCallsByAddress = new Map<string, number>();
@@ -67,11 +74,20 @@ export class AuthService implements Required<Pick<AppCallbacks, 'authenticate' |
       ...(headers['user-agent'] === undefined ? {} : { 'user-agent': headers['user-agent'] }),
     });
     this.#identities.delete(key);
-    remember(this.#identities, key, { identity, expiresAt: performance.now() + IDENTITY_CACHE_MS }, IDENTITIES_MAX);
-    // after an error the next request asks again
-    identity.catch(() => this.#identities.delete(key));
+    const cached: CachedIdentity = { identity, expiresAt: performance.now() + IDENTITY_CACHE_MS };
+    remember(this.#identities, key, cached, IDENTITIES_MAX);
+    identity.then(
+      (answer) => (cached.user = String(answer?.user ?? '')),
+      // after an error the next request asks again
+      () => this.#identities.delete(key),
+    );
     return identity;
   };
+
+  /** Also forgets the answers that are on their way, because they may be about this user. */
+  forgetIdentitiesOf(user: string): void {
+    for (const [key, cached] of this.#identities) if ((cached.user ?? user) === user) this.#identities.delete(key);
+  }
 
   readonly authorize = async (
     { user, info }: Who,

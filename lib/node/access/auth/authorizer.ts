@@ -11,8 +11,9 @@ import type { Action, Grants } from '../../../core/delivery/grants.js';
 import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../../core/delivery/grants.js';
 import { checkChannel, checkUser } from '../../../wire/names.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
-import { asksForRetry, isNetworkError, RETRY_ADVICE } from './app-errors.js';
+import { isOutage, RETRY_ADVICE } from './app-errors.js';
 import type { AppCallbacks, Authenticate, Authorize, Middleware, Who } from './hooks.js';
+import { headOf, Login, Logins } from './login.js';
 import { type Principal, readInfo } from './tokens.js';
 
 export interface AuthorizerPorts {
@@ -28,6 +29,7 @@ const GRANTS_CACHE_MS = 5_000;
 const CACHED_GRANTS_MAX = 10_000;
 
 export class Authorizer {
+  readonly logins = new Logins(async (request) => (await this.#askWho(request)).who.user);
   readonly #authenticate: Authenticate | undefined;
   readonly #authorize: Authorize | undefined;
   readonly #middleware: Middleware | undefined;
@@ -54,16 +56,23 @@ export class Authorizer {
 
   /** @throws HalodError `unauthorized` if the app refuses the client, `unavailable` if it cannot decide now */
   async identify(request: IncomingMessage): Promise<Principal> {
+    const [head, askedAt] = [headOf(request), performance.now()];
+    const { who, info } = await this.#askWho(request);
+    const { user } = who;
+    const grants = this.#grantsOf(who, request);
+    if (user === '') return { user, grants, info, keyId: '' };
+    const login = new Login(this.logins, user, head, askedAt);
+    // the user may have logged out while the app was being asked
+    await login.confirm();
+    return { user, grants: { login, ...grants }, info, keyId: '' };
+  }
+
+  async #askWho(request: IncomingMessage): Promise<{ who: Who; info: string }> {
     let authenticate = this.#authenticate!;
     if (this.#middleware !== undefined)
       authenticate = await withTimeout(runMiddleware(request, this.#middleware, authenticate)).catch(
         (error: unknown) => {
-          // session middleware comes from a library, which does not mark an outage of its store with `retry`
-          throw this.#errorForClient(
-            'the Express middleware in `use`',
-            error,
-            asksForRetry(error) || isNetworkError(error),
-          );
+          throw this.#errorForClient('the Express middleware in `use`', error);
         },
       );
     try {
@@ -71,17 +80,15 @@ export class Authorizer {
       if (identity instanceof Error) throw identity;
       if (identity && !isIdentity(identity))
         this.#ports.warn('authenticate must return { user } or null; this client is anonymous');
-      const user = userNameOf(identity?.user ?? '');
-      const info = readInfo(identity?.info);
-      return { user, grants: this.#grantsOf({ user, info: identity?.info }, request), info, keyId: '' };
+      return { who: { user: userNameOf(identity?.user ?? ''), info: identity?.info }, info: readInfo(identity?.info) };
     } catch (error) {
-      throw this.#errorForClient('authenticate', error, asksForRetry(error));
+      throw this.#errorForClient('authenticate', error);
     }
   }
 
-  #errorForClient(callback: string, error: unknown, isTemporary: boolean): HalodError {
+  #errorForClient(callback: string, error: unknown): HalodError {
     if (error instanceof HalodError) return error;
-    if (isTemporary) {
+    if (isOutage(error)) {
       this.#ports.warn(`${callback} failed, so the client tries again: ${textOfThrown(error)}`);
       return new HalodError('unavailable', 'the application could not decide; try again');
     }

@@ -12,7 +12,7 @@ import { ALL_USERS, type RevocationRequest } from '../../../core/clients/access/
 import type { RevocationResult } from '../../../core/clients/access/spread.js';
 import type { Core } from '../../../core/core.js';
 import { checkChannel, checkName, checkUser } from '../../../wire/names.js';
-import type { Revocation } from '../../../wire/peer/revocations.js';
+import { IF_LOGGED_OUT, type Revocation } from '../../../wire/peer/revocations.js';
 import { WriteRetry } from '../../disk/write-retry.js';
 import { RevocationFile } from './revocation-file.js';
 
@@ -99,6 +99,11 @@ export class Revoker {
 
   async disconnect(user: string): Promise<RevocationResult> {
     return this.#revoke({ kind: 'disconnect', subject: readUser(user) });
+  }
+
+  /** Asks the app again who each of the user's clients is. */
+  async reauthenticate(user: string): Promise<RevocationResult> {
+    return this.#revoke({ kind: 'disconnect', subject: readUser(user), channel: IF_LOGGED_OUT });
   }
 
   /** Asks the app again what the user may do. */

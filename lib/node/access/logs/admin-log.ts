@@ -17,6 +17,7 @@ export interface AdminAct {
     | 'drain'
     | 'forget'
     | 'kick'
+    | 'reauthenticate'
     | 'refresh'
     | 'revoke'
     | 'unsubscribe';

@@ -190,6 +190,13 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
       'Asks your app again about each subscription of the user, and ends those that it no longer allows. If your app chooses the channels of its users, it is asked for them again too.',
     ],
   },
+  reauthenticate: {
+    tag: 'Revoke access',
+    summary: 'Check logins again',
+    paragraphs: [
+      "Call it after a logout. It asks your app again who each of the user's clients is, and closes those whose session has ended. The others go on undisturbed, and so do clients with a token.",
+    ],
+  },
   revoke: {
     tag: 'Revoke access',
     summary: 'Revoke tokens',

@@ -466,6 +466,13 @@ const CALLS_BY_PATH = {
     answer: REVOKED,
     operator: true,
   },
+  reauthenticate: {
+    method: 'POST',
+    path: '/v1/reauthenticate',
+    body: object({ user: TEXT }),
+    answer: REVOKED,
+    operator: true,
+  },
   socket: {
     method: 'GET',
     path: '/v1/socket/{name}',

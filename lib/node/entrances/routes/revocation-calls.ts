@@ -1,4 +1,4 @@
-/** Handles `POST /v1/disconnect`, `/v1/refresh`, `/v1/kick` and `/v1/revoke`. */
+/** Handles `POST /v1/disconnect`, `/v1/refresh`, `/v1/reauthenticate`, `/v1/kick` and `/v1/revoke`. */
 
 import type { RevocationResult } from '../../../core/clients/access/spread.js';
 import type { KickOptions, RevokeOptions, Revoker } from '../../access/auth/revoker.js';
@@ -12,6 +12,7 @@ interface RevocationCall {
 export const REVOCATION_CALLS = {
   disconnect: { fields: ['user'], run: ({ user }, revoker) => revoker.disconnect(user as string) },
   refresh: { fields: ['user'], run: ({ user }, revoker) => revoker.refresh(user as string) },
+  reauthenticate: { fields: ['user'], run: ({ user }, revoker) => revoker.reauthenticate(user as string) },
   kick: {
     fields: ['user', 'channel', 'for'],
     run: ({ user, channel, ...options }, revoker) =>

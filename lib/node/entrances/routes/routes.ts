@@ -73,6 +73,7 @@ export const ROUTES = {
   kick: { allow: API_KEY_ONLY, handle: operators.revoking('kick') },
   revoke: { allow: API_KEY_ONLY, handle: operators.revoking('revoke') },
   refresh: { allow: API_KEY_ONLY, handle: operators.revoking('refresh') },
+  reauthenticate: { allow: API_KEY_ONLY, handle: operators.revoking('reauthenticate') },
 
   openapi: { allow: 'anyone', handle: operators.openApi },
   live: { allow: 'anyone', handle: operators.live },

@@ -2,9 +2,11 @@
  * A socket is a byte stream between a client and a service, which is a TCP server that `--socket` names. A tunnel is
  * the node's side of an open socket: the connection to the service, and the rights and quotas of the client.
  */
+
 import type { Socket } from 'node:net';
 import { CLOSE, type HalodError } from '../../../base/errors.js';
 import type { Core } from '../../../core/core.js';
+import type { Grants } from '../../../core/delivery/grants.js';
 import type { OpenSocket } from '../../../core/host/ports.js';
 import { SERVICE_FAILED, type SocketClose } from '../../../wire/client/socket-stream.js';
 import type { TokenBearer, TokenExpiry } from '../../access/auth/token-expiry.js';
@@ -87,6 +89,10 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
 
   get user(): string {
     return this.rights.access.user;
+  }
+
+  get grants(): Grants {
+    return this.rights.access.grants;
   }
 
   /** Closes the socket if its client has lost access. The core may call this, because nothing here changes the core's state. */

@@ -28,7 +28,7 @@ test('a client connects after a temporary failure of the middleware or of authen
 
 for (const [what, options, code, warning] of [
   ['an error in use', { use: (_, __, next) => next('no') }, 'unauthorized', /`use` refused a client: no/],
-  ['an outage in authenticate', { authenticate: () => Promise.reject(OUTAGE) }, 'unauthorized', /retry: true/],
+  ['an error in authenticate', { authenticate: () => Promise.reject(new Error('no')) }, 'unauthorized', /retry: true/],
   ['a row from authorize', { authorize: () => ({ role: 'member' }) as never }, 'forbidden', /only true allows/],
   ['a bug in onPublish', { onPublish: (_, __, data) => data.x.y }, 'refused', /onPublish.*Cannot read/],
   ['an outage in onPublish', { onPublish: () => Promise.reject(OUTAGE) }, 'refused', /retry: true/],

@@ -83,6 +83,7 @@ export const ROWS: Readonly<Record<CallName, Row>> = {
   kick: [[], '/v1/kick', { user: 'bob', channel: 'room:1' }],
   revoke: [[], '/v1/revoke', { user: 'bob' }],
   refresh: [[], '/v1/refresh', { user: 'bob' }],
+  reauthenticate: [[], '/v1/reauthenticate', { user: 'bob' }],
   openapi: [ALL, '/v1/openapi.json'],
   live: [ALL, '/livez'],
   ready: [ALL, '/readyz'],

@@ -1,0 +1,110 @@
+/**
+ * What `reauthenticate` needs of the clients that the app has identified: the head of each one's request, with which the
+ * app can be asked again. Times are this process's own, so a difference between the nodes' clocks does not matter.
+ */
+import { IncomingMessage } from 'node:http';
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import { remember } from '../../../base/remember.js';
+import type { Grants, LoginGrant } from '../../../core/delivery/grants.js';
+
+type RequestHead = Pick<IncomingMessage, 'socket' | 'method' | 'url' | 'httpVersion' | 'headers' | 'rawHeaders'> & {
+  readonly originalUrl?: string | undefined;
+};
+
+export class Logins {
+  /** Resolves with the user of the request. @throws HalodError */
+  readonly askApp: (request: IncomingMessage) => Promise<string>;
+  readonly #loggedOutAt = new Map<string, number>();
+  /** Those of the HTTP calls that are being handled. The core does not know these, because most have no session. */
+  readonly #ofCalls = new Set<Login>();
+
+  constructor(askApp: Logins['askApp']) {
+    this.askApp = askApp;
+  }
+
+  /** When the node last learned that one of the user's sessions may have ended. */
+  loggedOutAt(user: string): number {
+    return this.#loggedOutAt.get(user) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Resolves once each of the open connections is confirmed or has a refusal. It may be called within a step of the core. */
+  async onLogout(user: string, connections: readonly Grants[]): Promise<void> {
+    this.#loggedOutAt.delete(user);
+    remember(this.#loggedOutAt, user, performance.now(), LIMITS.revocationsMax);
+    await Promise.all([...connections.map(loginOf), ...this.#ofCalls].map((login) => login?.confirm()));
+  }
+
+  /** Runs the handler of an HTTP call, whose login is confirmed if its user logs out meanwhile. */
+  during(grants: Grants, handle: () => void | Promise<void>): void | Promise<void> {
+    const login = loginOf(grants);
+    if (login === undefined) return handle();
+    this.#ofCalls.add(login);
+    return (login.confirm() ?? Promise.resolve()).then(handle).finally(() => this.#ofCalls.delete(login));
+  }
+}
+
+function loginOf({ login }: Grants): Login | undefined {
+  return login as Login | undefined;
+}
+
+/** A copy, which leaves out the body and whatever middleware adds to the request. */
+export function headOf(request: RequestHead): RequestHead {
+  const { socket, method, url, originalUrl, httpVersion, headers, rawHeaders } = request;
+  return { socket, method, url, originalUrl, httpVersion, headers, rawHeaders };
+}
+
+export class Login implements LoginGrant {
+  readonly #logins: Logins;
+  readonly #user: string;
+  readonly #head: RequestHead;
+  /** When the app was last asked. Its answer says nothing about a later logout. */
+  #askedAt: number;
+  #asking: Promise<void> | null = null;
+  /** Invariant: once set, it stays. */
+  #refusal: HalodError | null = null;
+
+  constructor(logins: Logins, user: string, head: RequestHead, askedAt: number) {
+    this.#logins = logins;
+    this.#user = user;
+    this.#head = head;
+    this.#askedAt = askedAt;
+  }
+
+  /** An outdated login that is not being confirmed is that of a client which was still connecting during the logout. */
+  get refusal(): HalodError | null {
+    if (this.#refusal !== null || this.#asking !== null || !this.#isOutdated) return this.#refusal;
+    return new HalodError('unavailable', 'the application has to be asked again; try again');
+  }
+
+  get #isOutdated(): boolean {
+    return this.#askedAt <= this.#logins.loggedOutAt(this.#user);
+  }
+
+  /** Asks the app again if its last answer is outdated. The promise never rejects; `refusal` has the result. */
+  confirm(): Promise<void> | null {
+    if (this.#refusal === null && this.#isOutdated) this.#asking ??= this.#askUntilCurrent();
+    return this.#asking;
+  }
+
+  async #askUntilCurrent(): Promise<void> {
+    // the app may call the core, which may be running
+    await new Promise(setImmediate);
+    while (this.#refusal === null && this.#isOutdated) {
+      this.#askedAt = performance.now();
+      const answer = await this.#logins.askApp(requestWith(this.#head)).catch((error: HalodError) => error);
+      if (answer instanceof HalodError && answer.retry) this.#refusal = answer;
+      else if (answer !== this.#user) this.#refusal = new HalodError('unauthorized', 'the session has ended');
+    }
+    this.#asking = null;
+  }
+}
+
+/** A new object, because session middleware skips a request that it has seen, and would report the old session. */
+function requestWith({ socket, ...head }: RequestHead): IncomingMessage {
+  const [httpVersionMajor, httpVersionMinor] = head.httpVersion.split('.').map(Number);
+  const request = Object.assign(new IncomingMessage(socket), head, { httpVersionMajor, httpVersionMinor });
+  request.complete = true;
+  request.push(null);
+  return request;
+}

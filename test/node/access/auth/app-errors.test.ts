@@ -1,0 +1,70 @@
+/** Which errors of `authenticate` are outages, after which a client tries again, and which are refusals. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import test, { type ExecutionContext } from 'ava';
+import pg from 'pg';
+import { createClient } from 'redis';
+import { isOutage } from '../../../../lib/node/access/auth/app-errors.js';
+
+const errorWith = (fields: object): Error => Object.assign(new Error('failed'), fields);
+const errorOf = (call: Promise<unknown>): Promise<unknown> => call.catch((error: unknown) => error);
+
+async function brokenServer(t: ExecutionContext, onSocket?: (socket: Socket) => void): Promise<number> {
+  const server = createServer((socket) => onSocket?.(socket.on('error', () => undefined))).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.teardown(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+for (const [what, onSocket] of Object.entries<(socket: Socket) => void>({
+  'closes its connections': (socket) => socket.once('data', () => socket.end()),
+  'resets its connections': (socket) => socket.once('data', () => socket.resetAndDestroy()),
+  'does not answer': (socket) => socket.resume(),
+}))
+  test(`pg and fetch report an outage if the server ${what}`, async (t) => {
+    const port = await brokenServer(t, onSocket);
+    const pool = new pg.Pool({ host: '127.0.0.1', port, user: 'app', connectionTimeoutMillis: 200 });
+    t.teardown(() => pool.end());
+    const ofPool = await errorOf(pool.query('select 1'));
+    const ofFetch = await errorOf(fetch(`http://127.0.0.1:${port}`, { signal: AbortSignal.timeout(200) }));
+    const wrapped = new Error('Failed query', { cause: ofPool });
+    for (const error of [ofPool, ofFetch, wrapped]) t.true(isOutage(error), String(error));
+  });
+
+test('redis reports an outage if the server closes its connections', async (t) => {
+  const port = await brokenServer(t, (socket) => socket.once('data', () => socket.end()));
+  const client = createClient({ socket: { host: '127.0.0.1', port, reconnectStrategy: false } });
+  t.true(isOutage(await errorOf(client.on('error', () => undefined).connect())));
+});
+
+test('a status of 500 or more, and the codes of a database that is going away, are outages', (t) => {
+  const refused = errorWith({ code: 'ECONNREFUSED' });
+  for (const error of [
+    errorWith({ status: 'INTERNAL_SERVER_ERROR', statusCode: 500 }),
+    errorWith({ status: 503 }),
+    ...['57P01', '57P03', '53300', '08006', 'P1001', 'PROTOCOL_CONNECTION_LOST'].map((code) => errorWith({ code })),
+    errorWith({ name: 'MongoServerSelectionError' }),
+    new AggregateError([refused, refused]),
+  ])
+    t.true(isOutage(error), JSON.stringify(error));
+});
+
+test('what an app throws on purpose is a refusal, and so is a bug', (t) => {
+  const cause = errorWith({ code: 'ECONNREFUSED' });
+  const circular: Error = errorWith({});
+  circular.cause = circular;
+  for (const error of [
+    new Error('banned'),
+    new TypeError('Cannot read properties of undefined'),
+    errorWith({ code: 'ERR_JWT_EXPIRED' }),
+    errorWith({ code: 'P2025' }),
+    errorWith({ statusCode: 401, cause }),
+    errorWith({ retry: false, status: 500, cause }),
+    new Response(null, { status: 403 }),
+    circular,
+    'no',
+    null,
+    undefined,
+  ])
+    t.false(isOutage(error), String(error));
+});
