@@ -107,6 +107,7 @@ def test_a_reader_asks_for_a_new_token_when_revoked_and_ends_when_disconnected(g
     app.publish("a", 2)
     assert next(messages)["data"] == 2
     assert app.refresh("ann") == {"nodes": 1, "missing": 0}
+    assert app.reauthenticate("ann") == {"nodes": 1, "missing": 0}
     call("POST", f"{guarded_url}/v1/disconnect", {"user": "ann"}, API_KEY)
     assert raised(next, messages).code == "forbidden"
 

@@ -23,7 +23,7 @@ from ._arguments import (
     warn_of_unknown,
 )
 from ._blocking import BlockingRuntime
-from ._calls import publish_message, read_history, refresh_user
+from ._calls import ask_app_again, publish_message, read_history
 from ._event_loop import LoopRuntime
 from ._loop_subscription import LoopSubscription
 from ._nodes import Nodes
@@ -84,7 +84,11 @@ class AsyncHalod:
 
     async def refresh(self, user: str) -> Refreshed:
         """Like `Halod.refresh`."""
-        return await refresh_user(self._here().nodes, user)
+        return await ask_app_again(self._here().nodes, "refresh", user)
+
+    async def reauthenticate(self, user: str) -> Refreshed:
+        """Like `Halod.reauthenticate`."""
+        return await ask_app_again(self._here().nodes, "reauthenticate", user)
 
     @asynccontextmanager
     async def writable(self, channel: str, *, user: str | None = None) -> AsyncIterator[AsyncWritable]:

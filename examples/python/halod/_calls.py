@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 import uuid
 from collections.abc import Awaitable, Callable
-from typing import Any, cast
+from typing import Any, Literal, cast
 from urllib.parse import quote, urlencode
 
 from ._errors import BROKEN, HalodError, gap_error, is_timeout, unreachable
@@ -83,11 +83,11 @@ async def read_history(
         query.update({"after": page["position"]} if is_forward else {"before": messages[0]["position"]})
 
 
-async def refresh_user(nodes: Nodes, user: str) -> Refreshed:
+async def ask_app_again(nodes: Nodes, call: Literal["refresh", "reauthenticate"], user: str) -> Refreshed:
     async def ask(url: str, _is_last: bool) -> Refreshed:
-        return cast(Refreshed, await nodes.call("POST", f"{url}/v1/refresh", ANSWER_MAX_S, {"user": user}))
+        return cast(Refreshed, await nodes.call("POST", f"{url}/v1/{call}", ANSWER_MAX_S, {"user": user}))
 
-    return await try_each_node(nodes, "a refresh", ask)
+    return await try_each_node(nodes, f"a call of {call}", ask)
 
 
 async def try_each_node(nodes: Nodes, what: str, ask: Callable[[str, bool], Awaitable[T]]) -> T:

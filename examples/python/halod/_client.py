@@ -19,7 +19,7 @@ from ._arguments import (
     warn_of_unknown,
 )
 from ._blocking import BlockingRuntime, close_idle_connections, complete
-from ._calls import publish_message, read_history, refresh_user
+from ._calls import ask_app_again, publish_message, read_history
 from ._nodes import Nodes
 from ._reader import Reader, start_of
 from ._runtime import T
@@ -62,7 +62,11 @@ class Halod:
 
     def refresh(self, user: str) -> Refreshed:
         """Makes the nodes ask the app again which channels the user reads, and may read. Tries each node once."""
-        return complete(refresh_user(self._nodes, user))
+        return complete(ask_app_again(self._nodes, "refresh", user))
+
+    def reauthenticate(self, user: str) -> Refreshed:
+        """Call it after a logout. It closes the user's connections whose session has ended. Tries each node once."""
+        return complete(ask_app_again(self._nodes, "reauthenticate", user))
 
     @contextmanager
     def writable(self, channel: str, *, user: str | None = None) -> Iterator[Writable]:
