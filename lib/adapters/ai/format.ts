@@ -3,6 +3,8 @@
  *
  * A chat's channel has a `ChatEvent` for the start and the end of each answer. An answer is text with one `AnswerLine` of JSON
  * on each line. It fills a series of channels, its segments, so that it can exceed the history limits of one channel.
+ *
+ * Nodes count these channels as their user's memory, and recognize them by their names (core/log/storage/accounts.ts).
  */
 import type { UIMessage, UIMessageChunk } from 'ai';
 

@@ -9,6 +9,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Slot } from '../../../wire/ids.js';
 import { COST } from '../../runtime/slices.js';
 import type { ChannelsPorts } from '../ports.js';
+import { accountOf } from '../storage/accounts.js';
 import type { Channel } from '../storage/channel.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { GroupBacklog } from '../storage/work/backlog.js';
@@ -256,7 +257,7 @@ export class Eviction {
       const search = this.#searchOf(step, user);
       const address = search.next();
       if (address === undefined) return;
-      if (user !== ANY_USER && userBytes.keyOf(entries.at(address).user) !== user) {
+      if (user !== ANY_USER && this.#userAt(address) !== user) {
         yield COST.glance;
         continue;
       }
@@ -270,6 +271,11 @@ export class Eviction {
       }
       yield COST.glance;
     }
+  }
+
+  #userAt(address: number): number {
+    const { user, channel } = this.#store.entries.at(address);
+    return this.#store.userBytes.keyOf(accountOf(user, channel));
   }
 
   /** Evicts most of a large excess one segment after the other, which causes far fewer cache misses than the order of stamps. */

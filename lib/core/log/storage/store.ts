@@ -17,6 +17,7 @@ import { NO_USER, UserBytes } from '../../runtime/memory/user-bytes.js';
 import { FaultRecord } from '../faults/record.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
+import { accountOf } from './accounts.js';
 import { ALL_MESSAGES, ASKED_ELSEWHERE, CHANNEL_BYTES, Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { ClosedStamps } from './closed-stamps.js';
@@ -71,7 +72,7 @@ export class ChannelStore {
   readonly keys: KeyStore;
   readonly holds: Holds;
   readonly work: WaitingWork;
-  /** The memory of each user's messages, and of the channels to which only that user has written. */
+  /** The memory of each user's messages (accounts.ts), and of the channels to which only that user has written. */
   readonly userBytes: UserBytes;
   /** The memory that stays when a user's messages are gone: producers, and empty channels to which only that user has written. */
   readonly userOverhead: UserBytes;
@@ -465,7 +466,7 @@ export class ChannelStore {
   /** Call it before the entry is inserted. */
   #chargeUser(channel: Channel, entry: EntryReader): void {
     const { userBytes } = this;
-    const user = entry.hasUser ? userBytes.keyOf(entry.user) : NO_USER;
+    const user = userBytes.keyOf(accountOf(entry.user, channel.name));
     userBytes.addTo(user, entry.length);
     const isFirstEntry = channel.lastStamp === 0;
     if (isFirstEntry) {
@@ -577,7 +578,7 @@ export class ChannelStore {
     // only an owner that has all earlier entries knows that no other `ifAbsent` has beaten this one (keys/claims.ts)
     const hasWon = entry.tagged?.ifAbsent && !isIdFree && this.#ports.isReadable(channel.name);
     if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, idFate);
-    if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
+    this.userBytes.add(accountOf(entry.user, channel.name), -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     if (this.holds.hasGroups) this.work.onRemoving(channel, entry);
     channel.removeFirst(part, entry, reason);
