@@ -65,8 +65,8 @@ export class ValueChannel<T> {
   readonly #idPrefix = Math.random().toString(36).slice(2);
   #subscription: ReturnType<Node['subscribe']> | null = null;
   /**
-   * The open batch for each destination. For one node, the key is its id. For all readers, the key is the object
-   * `STORED` or `NOT_STORED` itself, so that stored and unstored values never share a message.
+   * The open batch for each destination. For one node, the key is its id. For a user's values, it is `@user`. Otherwise
+   * it is the object `STORED` or `NOT_STORED` itself, so that stored and unstored values never share a message.
    */
   readonly #batches = new Map<PublishOptions | string, Batch>();
   #lastId = 0;
@@ -125,9 +125,10 @@ export class ValueChannel<T> {
     warn(this.#node, `${this.#channel}: ${text}`);
   }
 
-  /** Resolves when the value is stored, or immediately if `keep` is false. */
-  async send(value: T, { keep = true } = {}): Promise<void> {
-    const options = keep ? STORED : NOT_STORED;
+  /** Resolves when the value is stored, or immediately if `keep` is false. A stored value counts as the memory of `as`. */
+  async send(value: T, { keep = true, as = '' } = {}): Promise<void> {
+    const stored = as === '' ? STORED : { as };
+    const options = keep ? stored : NOT_STORED;
     await this.#addToBatch(encode(value), options);
   }
 
@@ -192,7 +193,7 @@ export class ValueChannel<T> {
   }
 
   #addToBatch(value: Uint8Array, options: PublishOptions): Promise<void> {
-    const destination = options.toNode ?? options;
+    const destination = options.toNode ?? (options.as === undefined ? options : `@${options.as}`);
     let batch = this.#batches.get(destination);
     if (batch === undefined || batch.bytes + value.length > PART_BYTES) {
       const values: Uint8Array[] = [];

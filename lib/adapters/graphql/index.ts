@@ -53,9 +53,12 @@ export class ChannelPubSub extends PubSubEngine {
     this.#node = node;
   }
 
-  /** Publishes a payload of up to `messageSize` as JSON, and resolves once `acks` nodes have stored it. */
-  async publish(trigger: string, payload: unknown): Promise<void> {
-    await this.#node.publish(channelOf(trigger), payload);
+  /**
+   * Publishes a payload of up to `messageSize` as JSON, and resolves once `acks` nodes have stored it. With `as`, the
+   * payload counts as that user's memory.
+   */
+  async publish(trigger: string, payload: unknown, options?: { readonly as?: string }): Promise<void> {
+    await this.#node.publish(channelOf(trigger), payload, { as: options?.as ?? '' });
   }
 
   /**

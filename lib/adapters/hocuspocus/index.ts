@@ -9,6 +9,12 @@ import { isFromOthers, SharedDocument } from './shared-document.js';
 
 checkVersions('@hocuspocus/server', 'yjs', 'y-protocols');
 
+/** The options of `createExtension`. */
+export interface ExtensionOptions<Context> {
+  /** Returns the user of a connection, given what your `onAuthenticate` has returned. Changes then count as that user's memory. */
+  readonly userOf?: (context: Context) => string | undefined;
+}
+
 /**
  * Creates an extension through which Hocuspocus servers share documents, cursors and stateless messages. Close the
  * Hocuspocus server before the node.
@@ -20,7 +26,7 @@ checkVersions('@hocuspocus/server', 'yjs', 'y-protocols');
  * const hocuspocus = new Server({ extensions: [createExtension(node)] });
  * ```
  */
-export function createExtension(node: Node): Extension {
+export function createExtension<Context>(node: Node, { userOf }: ExtensionOptions<Context> = {}): Extension {
   const documents = new WeakMap<Document, SharedDocument>();
   return {
     // run before the extensions that load and store documents
@@ -33,8 +39,9 @@ export function createExtension(node: Node): Extension {
       await shared.beforeLoad();
     },
     afterLoadDocument: async ({ document }) => documents.get(document)?.afterLoad(),
-    async onChange({ document, update, transactionOrigin }) {
-      if (!isFromOthers(transactionOrigin)) await documents.get(document)?.sendUpdate(update);
+    async onChange({ document, update, transactionOrigin, connection }) {
+      if (isFromOthers(transactionOrigin)) return;
+      await documents.get(document)?.sendUpdate(update, (connection && userOf?.(connection.context)) ?? '');
     },
     async onAwarenessUpdate({ document, added, updated, removed, transactionOrigin }) {
       if (!isFromOthers(transactionOrigin))

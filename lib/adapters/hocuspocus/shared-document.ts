@@ -7,7 +7,7 @@ import { EventEmitter, once } from 'node:events';
 import type { Document } from '@hocuspocus/server';
 import { applyAwarenessUpdate, encodeAwarenessUpdate } from 'y-protocols/awareness';
 import { applyUpdate, encodeStateAsUpdate, encodeStateVector } from 'yjs';
-import type { Node } from '../../index.js';
+import type { HalodError, Node } from '../../index.js';
 import { ValueChannel } from '../value-channel.js';
 
 /** A message between servers, with one of these fields. */
@@ -69,11 +69,21 @@ export class SharedDocument {
     await this.#requestMissingUpdates();
   }
 
-  async sendUpdate(update: Uint8Array): Promise<void> {
+  /** `user` has made the change, or is '' if that is unknown. */
+  async sendUpdate(update: Uint8Array, user: string): Promise<void> {
     // after a failure the next change sends the whole document
     const message = { update: this.#hasFailedToSend ? encodeStateAsUpdate(this.#document) : update };
     this.#hasFailedToSend = false;
-    if (!(await this.send(message))) this.#hasFailedToSend = true;
+    try {
+      await this.#channel.send([this.#id, message], { as: user }).catch((error: HalodError) => {
+        if (error.code !== 'bad-request') throw error;
+        // an invalid name must not keep the change from the other servers
+        this.#channel.warn(`the result of userOf is ignored, because ${error.message}`);
+        return this.#channel.send([this.#id, message]);
+      });
+    } catch {
+      this.#hasFailedToSend = true;
+    }
   }
 
   async sendCursors(clients: readonly number[]): Promise<void> {
@@ -97,12 +107,9 @@ export class SharedDocument {
     }
   }
 
-  /** Resolves with whether the message was sent. */
-  send(message: DocumentMessage, options?: { readonly keep: boolean }): Promise<boolean> {
-    return this.#channel.send([this.#id, message], options).then(
-      () => true,
-      () => false,
-    );
+  /** Never rejects. */
+  send(message: DocumentMessage, options?: { readonly keep: boolean }): Promise<void> {
+    return this.#channel.send([this.#id, message], options).catch(() => undefined);
   }
 
   async #requestMissingUpdates(): Promise<void> {
