@@ -68,7 +68,8 @@ export type ClientMessage =
    * the node sends `pong` whenever it has been silent for some seconds. With `relay`, it does not redirect the client.
    */
   | { type: 'connect'; user?: string; token?: string; relay?: boolean; after?: After; heartbeats?: boolean }
-  | { type: 'subscribe'; channel: string; after?: After; presence?: PresenceRequest }
+  /** `wasChosen`: the app had chosen the channel, but may have removed it since. */
+  | { type: 'subscribe'; channel: string; after?: After; presence?: PresenceRequest; wasChosen?: true }
   /** Sets the client's presence state in a channel that it reads. */
   | { type: 'state'; channel: string; state: unknown }
   | { type: 'unsubscribe'; channel: string }
@@ -274,7 +275,8 @@ export type ServerMessage =
       count: number;
       anonymous: number;
     }
-  | { type: 'error'; ref?: number; channel?: string; error: ErrorBody }
+  /** `removed`: the subscription ends only because the app no longer chooses the channel, which is not a failure. */
+  | { type: 'error'; ref?: number; channel?: string; error: ErrorBody; removed?: true }
   /** After `afterMs`, open a connection to `url`. Resume there and close this one within another `deadlineMs`. */
   | { type: 'move'; url: string; afterMs: number; deadlineMs: number }
   /** Replaces `next` and `spreadMs` of `connected`. */

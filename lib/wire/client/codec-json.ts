@@ -135,7 +135,13 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
         ...optionalAfter(value),
       };
     case 'subscribe':
-      return { type, channel: channelOf(value), ...optionalAfter(value), ...optionalPresence(value) };
+      return {
+        type,
+        channel: channelOf(value),
+        ...optionalAfter(value),
+        ...optionalPresence(value),
+        ...(value['wasChosen'] === true ? { wasChosen: true } : {}),
+      };
     case 'state':
       return { type, channel: channelOf(value), state: value['state'] };
     case 'unsubscribe':

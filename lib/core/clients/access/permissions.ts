@@ -1,8 +1,11 @@
 /** What a client may do now: what its token and the app allow, minus revocations. */
 import { HalodError } from '../../../base/errors.js';
+import type { ServerMessageOf } from '../../../wire/messages.js';
 import { type Action, accountOf, mayPublish, maySubscribe } from '../../delivery/grants.js';
 import { whyRefused } from './refusal-reason.js';
 import type { ClientAccess, Revocations } from './revocations.js';
+
+export const UNSUBSCRIBED_BY_APP = 'unsubscribed by the application';
 
 export class Permissions {
   readonly #revocations: Revocations;
@@ -40,6 +43,20 @@ export class Permissions {
   refuseReading(client: ClientAccess, channel: string, error = this.#forbidden(client, channel)): HalodError {
     this.#onRefusal?.(accountOf(client.user, client.grants), error);
     return error;
+  }
+
+  /**
+   * The message that ends a subscription to a channel that the app had chosen at `chosenAt`, and has removed since. It is
+   * undefined if the client may still read the channel, or was kicked from it.
+   */
+  removalOf(
+    client: ClientAccess,
+    channel: string,
+    chosenAt = client.firstConnectedAt,
+  ): ServerMessageOf<'error'> | undefined {
+    if (client.grants.chosen === undefined || this.maySubscribe(client, channel)) return;
+    if (this.#revocations.isKicked(client, channel, chosenAt)) return;
+    return { type: 'error', channel, error: new HalodError('forbidden', UNSUBSCRIBED_BY_APP).toBody(), removed: true };
   }
 
   mayPublish(client: ClientAccess, channel: string): boolean {

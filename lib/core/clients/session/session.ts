@@ -23,7 +23,7 @@ import type { ChannelPresence } from '../../features/presence/presence.js';
 import type { PresenceResult } from '../../features/presence/types.js';
 import type { Gap } from '../../log/append.js';
 import type { ResultCallback } from '../../runtime/result.js';
-import type { Permissions } from '../access/permissions.js';
+import { type Permissions, UNSUBSCRIBED_BY_APP } from '../access/permissions.js';
 import type { ClientBalance } from './balance.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
 import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
@@ -57,10 +57,21 @@ export interface SessionHost {
 export class SessionReader extends FeedReader {
   readonly session: Session;
   #hasGotEntry = false;
+  #chosenAt: number | undefined;
 
   constructor(session: Session, channel: string, after: StartWord | Position, now: number) {
     super(channel, after, now);
     this.session = session;
+    this.noteChoice();
+  }
+
+  /** When the app chose the channel, as of the last `noteChoice`; undefined if it had not. */
+  get chosenAt(): number | undefined {
+    return this.#chosenAt;
+  }
+
+  noteChoice(): void {
+    this.#chosenAt = this.session.grants.chosen?.allowedAt(this.channel);
   }
 
   override get isClient(): boolean {
@@ -216,11 +227,28 @@ export class Session {
   }
 
   endForbidden(): void {
-    for (const { channel } of this.readers()) {
+    for (const { channel, chosenAt } of this.readers()) {
       if (this.#parts.permissions.maySubscribe(this, channel)) continue;
+      if (chosenAt !== undefined && this.#endIfRemoved(channel, chosenAt)) continue;
       this.#endSubscription(channel);
       this.send({ type: 'error', channel, error: this.#parts.permissions.refuseReading(this, channel).toBody() });
     }
+  }
+
+  /** Ends the subscriptions that only the app's former choice allowed. Call it once the app has decided about each. */
+  followChoice(): void {
+    for (const reader of this.readers()) {
+      if (reader.chosenAt !== undefined) this.#endIfRemoved(reader.channel, reader.chosenAt);
+      reader.noteChoice();
+    }
+  }
+
+  #endIfRemoved(channel: string, chosenAt?: number): boolean {
+    const removal = this.#parts.permissions.removalOf(this, channel, chosenAt);
+    if (removal === undefined) return false;
+    this.#endSubscription(channel);
+    this.send(removal);
+    return true;
   }
 
   /** Ends the subscription to `which` with an error. '' stands for all channels except the user's own channel. */
@@ -228,7 +256,7 @@ export class Session {
     for (const channel of [...(this.#readers?.keys() ?? [])]) {
       if (which !== '' && channel !== which) continue;
       this.#endSubscription(channel);
-      const error = new HalodError('forbidden', 'unsubscribed by the application');
+      const error = new HalodError('forbidden', UNSUBSCRIBED_BY_APP);
       this.send({ type: 'error', channel, error: error.toBody() });
     }
   }
@@ -256,6 +284,7 @@ export class Session {
         if (message.after !== undefined && this.user !== '') this.#subscribe(`@${this.user}`, message.after, now);
         return;
       case 'subscribe':
+        if (message.wasChosen && this.#endIfRemoved(message.channel)) return;
         this.#checkMayRead(message.channel);
         return this.#onSubscribe(message, now);
       case 'unsubscribe':

@@ -124,7 +124,7 @@ export class UserLog {
   onSent(user: string, message: ServerMessage): void {
     if (message.type === 'gap') this.onGap(user, message.channel, message.reason);
     // an error without a channel asks for a new token, or is followed by a close with the same reason
-    else if (message.type === 'error' && message.channel !== undefined)
+    else if (message.type === 'error' && message.channel !== undefined && !message.removed)
       this.onRefusal(user, 'subscribe', message.channel, message.error);
     else if (message.type === 'published')
       for (const result of message.results) if ('error' in result) this.onRefusal(user, 'publish', '', result.error);

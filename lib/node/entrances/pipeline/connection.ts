@@ -272,7 +272,8 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     const channels = session.readers().map(({ channel }) => channel);
     await this.context.authorizer.ask(session, 'subscribe', channels);
     if (this.session !== session) return;
-    // leaving a room is routine, whereas `regrant` would warn of a refusal
+    session.followChoice();
+    // the app has asked for this with its `refresh`, whereas `regrant` would warn of a refusal
     for (const channel of channels)
       if (!this.context.core.permissions.maySubscribe(session, channel)) session.unsubscribeByApp(channel);
     session.regrant(session.grants);

@@ -7,6 +7,7 @@ import type { ServerMessage } from '../../../wire/messages.js';
 import { isStartWord } from '../../../wire/position/after.js';
 import type { Access } from '../../access/auth/authenticator.js';
 import { choiceOf, LONG_AGO } from '../../access/chosen/choice.js';
+import { logIfUndecided, type ReadingContext } from '../../access/reading.js';
 import type { Target } from '../../process/net/target.js';
 import { streamStartFrom } from '../http/request.js';
 
@@ -37,4 +38,19 @@ export function newerChoiceFor({ target, access }: ReadRequest): ServerMessage |
   const choice = choiceOf(access);
   const digest = target.query.get('subscriptions');
   return digest === null || digest === choice?.digest ? undefined : choice?.messageFor(access.firstConnectedAt);
+}
+
+/**
+ * The messages that end the subscriptions to those formerly chosen channels that the reader may no longer read; undefined if
+ * there are none. A 403 would refuse the whole request, and browsers would log it.
+ * @throws HalodError
+ */
+export async function removalsAmong(
+  channels: readonly string[],
+  access: Access,
+  context: ReadingContext,
+): Promise<ServerMessage[] | undefined> {
+  await logIfUndecided(context.authorizer.ask(access, 'subscribe', channels), access, channels, context);
+  const removals = channels.flatMap((channel) => context.core.permissions.removalOf(access, channel) ?? []);
+  return removals.length > 0 ? removals : undefined;
 }

@@ -29,7 +29,7 @@ import {
 import { noSuchSocket, publishResultOf, sendError, sendJson } from '../http/respond.js';
 import { agedSince, passIntake, publishAs, type StoringContext } from '../pipeline/requests.js';
 import { mustRefuseAsStale } from '../pipeline/stale.js';
-import { loadChoice, newerChoiceFor } from './chosen-channels.js';
+import { loadChoice, newerChoiceFor, removalsAmong } from './chosen-channels.js';
 import { callGroups, type GroupCallContext } from './group-calls.js';
 import { describeNode, describeUser, type HelloContext } from './hello.js';
 import type { Call, UnidentifiedCall } from './incoming-call.js';
@@ -235,7 +235,8 @@ async function readerOf(call: Call, context: ChannelCallContext): Promise<Reader
   const extraRequests = Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream);
   for (const quota of quotas) quota.spend(extraRequests, 0);
   await loadChoice(call);
-  let newer = newerChoiceFor(call);
+  let newer: object | undefined = newerChoiceFor(call);
+  if (body?.formerlyChosen.length) newer ??= await removalsAmong(body.formerlyChosen, access, context);
   if (newer === undefined) await allowReading(access, channels, context);
   // a refresh may have come meanwhile
   newer ??= newerChoiceFor(call);

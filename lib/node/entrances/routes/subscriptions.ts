@@ -17,6 +17,8 @@ interface ParsingContext {
 export interface Subscriptions {
   readonly starts: ReadonlyMap<string, After>;
   readonly presence: ReadonlyMap<string, PresenceRequest>;
+  /** The channels that the client has marked with `wasChosen`. */
+  readonly formerlyChosen: readonly string[];
   readonly waitMs: number | undefined;
 }
 
@@ -35,17 +37,19 @@ export function parseSubscriptions(body: string, { options, mistakes }: ParsingC
   }
   const starts = new Map<string, After>();
   const presence = new Map<string, PresenceRequest>();
+  const formerlyChosen: string[] = [];
   for (const item of channels) {
-    const { channel, after = 'now', presence: wanted } = (item ?? {}) as Record<string, unknown>;
+    const { channel, after = 'now', presence: wanted, wasChosen } = (item ?? {}) as Record<string, unknown>;
     if (typeof channel !== 'string')
       throw new HalodError('bad-channel', 'each item of channels needs a field channel, which must be a string');
     checkChannel(channel);
-    mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence']);
+    mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence', 'wasChosen']);
     if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');
     parseAfter(after); // throws if it is invalid
     starts.set(channel, after);
     const request = readPresenceRequest(wanted);
     if (request !== undefined) presence.set(channel, request);
+    if (wasChosen === true) formerlyChosen.push(channel);
   }
-  return { starts, presence, waitMs: waitMs as number | undefined };
+  return { starts, presence, formerlyChosen, waitMs: waitMs as number | undefined };
 }
