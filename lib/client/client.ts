@@ -65,6 +65,8 @@ export interface ClientEvents<T = unknown> {
   message: WireMessage<T>;
   /** A message in one of those channels was edited. */
   edited: WireMessage<T>;
+  /** The client's `chosenChannels` have changed, or are known for the first time. */
+  chosenChannels: readonly string[];
   /** The state of the connection has changed. If an error has closed the client, the state has it in `error`. */
   state: ClientState;
   /** Messages are missing in one of the client's channels. */
@@ -165,10 +167,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
           if (formerStart) this.#channels.get(channel)?.keepStart(formerStart);
           this.emit('chosen' as never, { channel, after } satisfies HookEvents['chosen'] as never);
         },
+        onChosenList: (channels) => this.emit('chosenChannels', channels),
         onMembers: (channel, change) => {
           this.#channels.get(channel)?.onMembers(change, this.#core.readers.membersOf(channel)!.presence);
         },
-        onSubscriptionEnd: (channel, error) => this.#onSubscriptionEnd(channel, error),
+        onSubscriptionEnd: (channel, error, isRemoved) => this.#onSubscriptionEnd(channel, error, isRemoved),
         onProblem: (error) => this.#report(asError(error)),
       },
       state,
@@ -206,6 +209,14 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    */
   get user(): string | undefined {
     return this.#core.readers.own?.channel.slice(1);
+  }
+
+  /**
+   * The channels that the server's `subscriptions` hook has chosen for this user, sorted by name. It is `undefined`
+   * until the first node has answered, and keeps its value while the client reconnects.
+   */
+  get chosenChannels(): readonly string[] | undefined {
+    return this.#core.readers.chosenList;
   }
 
   /**
@@ -502,7 +513,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#settleReadyWaiters();
   }
 
-  #onSubscriptionEnd(channel: string, error: ErrorBody | undefined): void {
+  /** `isRemoved`: the server has taken the user out of a chosen channel, which is an error only for its subscriptions. */
+  #onSubscriptionEnd(channel: string, error: ErrorBody | undefined, isRemoved?: boolean): void {
     const shared = this.#channels.get(channel);
     const failure = error && asError(error);
     const isOpen = this.state.state !== 'closed';
@@ -511,9 +523,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       remember(this.#ended, channel, shared, PUBLIC_LIMITS.channelsPerSession);
       // `aborted` means that the publisher ended the channel with an error
       const hasChannelEnded = isOpen && (!error || error.code === 'aborted');
-      shared.end(failure, { hasChannelEnded, isReported: !isOpen || this.hasListener('error') });
+      shared.end(failure, { hasChannelEnded, isReported: isRemoved || !isOpen || this.hasListener('error') });
     }
-    if (isOpen && failure) this.emit('error', failure);
+    if (isOpen && failure && !isRemoved) this.emit('error', failure);
     this.#settleReadyWaiters();
   }
 

@@ -53,8 +53,8 @@ export interface SubscriptionEvents<T = unknown, Value = unknown> {
   /** The subscription is active. The event fires again after each reconnect. */
   subscribed: Subscribed;
   /**
-   * The subscription was refused, a node has closed the client, or a publisher has ended the channel with an error
-   * (`aborted`). In the first two cases, the newest messages may be missing.
+   * The subscription was refused or has lost its access, a node has closed the client, or a publisher has ended the
+   * channel with an error (`aborted`). Except in the last case, the newest messages may be missing.
    */
   error: Error;
   /** The subscription has ended, for any reason. */

@@ -63,10 +63,10 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 32 kB for the client', async (t) => {
+test('a page loads less than 32.5 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 32_000);
+  t.true(first < 32_500);
 });
 
 for (const [what, part, bytesMax] of [
@@ -83,19 +83,19 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 33.5 kB with its transports, and than 43.2 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 34 kB with its transports, and than 43.7 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 33_500);
-  t.true(whole.first < 43_200);
+  t.true(withHttp.first < 34_000);
+  t.true(whole.first < 43_700);
 });
 
 for (const [library, provider, someMax, allMax] of [
-  ['react', 'HalodProvider', 3_400, 4_800],
-  ['vue', 'HalodProvider', 4_200, 5_600],
+  ['react', 'HalodProvider', 3_400, 5_000],
+  ['vue', 'HalodProvider', 4_200, 5_800],
   ['svelte', 'provideHalod', 4_200, 5_600],
 ] as const) {
-  test(`halod/${library} adds less than ${someMax} bytes, and less than ${allMax} with the hooks for keys and streams`, async (t) => {
+  test(`halod/${library} adds less than ${someMax} bytes, and less than ${allMax} with all hooks`, async (t) => {
     const { first } = await sizesOf(CLIENT);
     const added = async (names: string) =>
       (await sizesOf(`${CLIENT} export ${names} from 'halod/${library}';`)).first - first;

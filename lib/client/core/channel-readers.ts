@@ -19,6 +19,10 @@ export class ChannelReaders {
   nextWakeAt = NEVER;
   /** The channels that the server has chosen. Like the user's own, they are read without a subscription of the application. */
   readonly chosen = new Set<string>();
+  /** Sorted, and undefined until it is known. Unlike `chosen`, it includes channels for which the client has no room. */
+  #chosenList: readonly string[] | undefined;
+  /** The user for whom a node last sent its choice. */
+  #chosenFor: string | undefined;
   #refreshedAt = 0;
   readonly #ports: ClientPorts;
   readonly #core: BaseCore;
@@ -111,6 +115,10 @@ export class ChannelReaders {
     return this.#readers.get(channel)?.members ?? null;
   }
 
+  get chosenList(): readonly string[] | undefined {
+    return this.#chosenList;
+  }
+
   get(channel: string): ChannelReader | undefined {
     return this.#readers.get(channel);
   }
@@ -146,6 +154,7 @@ export class ChannelReaders {
     for (const reader of this.#readers.values()) {
       if (!c.channels.has(reader.channel)) this.#subscribeOn(c, reader, reader.resumeAfter);
     }
+    if (user === '') this.#setChosenList([]);
   }
 
   onToken(): void {
@@ -201,28 +210,38 @@ export class ChannelReaders {
     if (m.end !== undefined) this.#onChannelEnd(reader, m.end === 'error' ? m.data : undefined, now);
   }
 
-  onChosen({ channels, refreshedAt, limit, error }: ServerMessageOf<'subscriptions'>): void {
+  onChosen(c: Connection, { channels, refreshedAt, limit, error }: ServerMessageOf<'subscriptions'>): void {
     // during a move, one node may lag behind the other
     if (this.#manager.next && refreshedAt < this.#refreshedAt) return;
     this.#refreshedAt = refreshedAt;
+    this.#chosenFor = c.user;
     this.#channelsMax = limit;
     this.#leaveChosen(channels);
     for (const { channel, after } of channels) {
       if (this.chosen.has(channel)) continue;
       const reader = this.#readers.get(channel);
+      this.chosen.add(channel);
       try {
         if (!reader) {
           this.subscribe(channel, this.#notResumed.has(channel) ? undefined : after, null);
           this.#readers.get(channel)!.isWanted = false;
         }
-        this.chosen.add(channel);
         const formerStart = reader && this.#moveToChosenStart(reader, after);
         this.#ports.onChosen?.(channel, after, formerStart);
       } catch (tooMany) {
+        this.chosen.delete(channel);
         error ??= tooMany as HalodError;
       }
     }
+    this.#setChosenList(channels.map(({ channel }) => channel).sort());
     if (error) this.#ports.onProblem(error);
+  }
+
+  #setChosenList(channels: readonly string[]): void {
+    // no name contains a line break
+    if (channels.join('\n') === this.#chosenList?.join('\n')) return;
+    this.#chosenList = channels;
+    this.#ports.onChosenList?.(channels);
   }
 
   /** The reader now serves the client's listeners, so a subscription must not decide its start. Returns the start that one gave. */
@@ -240,7 +259,9 @@ export class ChannelReaders {
     for (const channel of this.chosen) {
       if (kept.some((each) => each.channel === channel)) continue;
       this.chosen.delete(channel);
-      if (!this.#readers.get(channel)?.isWanted) this.unsubscribe(channel);
+      const reader = this.#readers.get(channel);
+      if (reader?.isWanted) reader.isRemoved = true;
+      else this.unsubscribe(channel);
     }
   }
 
@@ -255,6 +276,10 @@ export class ChannelReaders {
       reader.onSubscribed(m.position);
       this.#notResumed.delete(m.channel);
       c.channels.get(m.channel)!.lagsBehind = c === this.#manager.next && reader.position !== m.position;
+      // over HTTP, this may answer a request from before the removal
+      if (!c.isOverHttp) reader.isRemoved = false;
+      // a node sends its choice before it confirms the user's own channel, unless the app chooses no channels
+      if (reader.isOwn && this.#chosenFor !== c.user) this.#setChosenList([]);
       this.#ports.onSubscribed(m.channel, reader.position, m.recovered);
     }
     // the end may also be reported later, in a second `subscribed`
@@ -295,7 +320,7 @@ export class ChannelReaders {
     this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
 
-  onRefused(c: Connection, channel: string, error: ErrorBody, now: number): void {
+  onRefused(c: Connection, channel: string, error: ErrorBody, now: number, isRemoved?: boolean): void {
     const subscription = c.channels.get(channel);
     if (!subscription) return;
     const { reader } = subscription;
@@ -303,8 +328,8 @@ export class ChannelReaders {
     if (!reader) return void c.onAnswer(channel);
     // during a move, one node may not know yet that the server has chosen the channel
     const isTemporary = error.retry || (this.#manager.next && this.chosen.has(channel));
-    const willRetry = isTemporary || this.#tryNewToken(reader, error);
-    if (!willRetry) return this.#endRefusedSubscription(channel, error, now);
+    const willRetry = isTemporary || (!isRemoved && this.#tryNewToken(reader, error));
+    if (!willRetry) return this.#endRefusedSubscription(channel, error, now, isRemoved);
     // the subscription counts as unanswered until it is active, so that a move waits for it
     if (subscription.unanswered === 0) c.expectAnswer(channel, reader);
     // `onToken` retries a subscription that waits for a token
@@ -355,10 +380,12 @@ export class ChannelReaders {
     this.#sendSubscribe(c, reader, after);
   }
 
-  #sendSubscribe(c: Connection, { channel, members }: ChannelReader, after: After): void {
+  #sendSubscribe(c: Connection, { channel, members, isRemoved }: ChannelReader, after: After): void {
     // the current time is not known here, but that of the node's last message is close enough
     const presence = members ? { presence: members.requestAt(c.heardAt) } : {};
-    c.send({ type: 'subscribe', channel, after, ...presence });
+    // the node may already have a newer choice, for example after a reconnect
+    const wasChosen = isRemoved || this.chosen.has(channel);
+    c.send({ type: 'subscribe', channel, after, ...presence, ...(wasChosen && { wasChosen }) });
   }
 
   /** Does not raise the count of expected answers, because the refusal did not lower it. */
@@ -390,15 +417,18 @@ export class ChannelReaders {
   }
 
   /** Sends no `unsubscribe`, because the nodes have already ended the subscription. */
-  #endRefusedSubscription(channel: string, error: ErrorBody, now: number): void {
+  #endRefusedSubscription(channel: string, error: ErrorBody, now: number, isRemoved?: boolean): void {
     for (const c of this.#core.connections.values()) c.channels.delete(channel);
-    this.chosen.delete(channel);
-    this.#deleteReader(channel, error, now);
+    const wasChosen = this.chosen.delete(channel);
+    this.#deleteReader(channel, error, now, isRemoved);
+    // no new list follows a kick
+    if (wasChosen && error.code === 'forbidden')
+      this.#setChosenList(this.#chosenList!.filter((other) => other !== channel));
   }
 
-  #deleteReader(channel: string, error: ErrorBody | undefined, now: number): void {
+  #deleteReader(channel: string, error: ErrorBody | undefined, now: number, isRemoved?: boolean): void {
     if (!this.#readers.delete(channel)) return;
-    this.#ports.onSubscriptionEnd(channel, error);
+    this.#ports.onSubscriptionEnd(channel, error, isRemoved);
     this.#manager.tryFinishMove(now);
   }
 }

@@ -143,7 +143,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
       case 'subscribed':
         return this.readers.onSubscribed(c, m, now);
       case 'subscriptions':
-        return this.readers.onChosen(m);
+        return this.readers.onChosen(c, m);
       case 'position':
         return this.readers.onPosition(c, m);
       case 'gap':
@@ -171,8 +171,8 @@ export class ClientCore extends BaseCore implements ManagedCore {
     }
   }
 
-  #onError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): void {
-    if (ref === undefined && channel !== undefined) return this.readers.onRefused(c, channel, error, now);
+  #onError(c: Connection, { ref, channel, error, removed }: ServerMessageOf<'error'>, now: number): void {
+    if (ref === undefined && channel !== undefined) return this.readers.onRefused(c, channel, error, now, removed);
     // a failed move is not reported, because the client still has its old connection
     const endsMove = isUnservedError(error) && c === this.manager.next;
     if (isUnservedError(error)) this.manager.onUnserved(c, now);

@@ -71,10 +71,15 @@ export interface ClientPorts extends ConnectionPorts {
   onSubscribed(channel: string, position: string, recovered: boolean): void;
   /** The server has added a channel at `after`. If that has moved its reader, the application had asked for `formerStart`. */
   onChosen?(channel: string, after: After, formerStart: After | undefined): void;
+  /** The list of the channels that the server has chosen has changed, or is known for the first time. */
+  onChosenList?(channels: readonly string[]): void;
   /** The channel's members have changed, or are known for the first time. */
   onMembers(channel: string, change: MembersChange): void;
-  /** The subscription has ended for good; without an error if the channel has ended or the application closes the client. */
-  onSubscriptionEnd(channel: string, error: ErrorBody | undefined): void;
+  /**
+   * The subscription has ended for good; without an error if the channel has ended or the application closes the client.
+   * `isRemoved`: the error only says that the server no longer chooses the channel.
+   */
+  onSubscriptionEnd(channel: string, error: ErrorBody | undefined, isRemoved?: boolean): void;
   /** An error that ends neither the client nor a subscription. */
   onProblem(error: ErrorBody): void;
 }

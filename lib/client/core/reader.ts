@@ -42,6 +42,8 @@ export class ChannelReader {
   isOwn = false;
   /** The application has subscribed to the channel. The user's own channel is read even without that. */
   isWanted = false;
+  /** The server no longer chooses the channel, and it is not known yet whether the application may go on reading it. */
+  isRemoved = false;
   /** The application has not said where this subscription begins, so the client's options `state` and `after` decide. */
   hasDefaultStart = false;
   /** When to subscribe again after a temporary refusal. */

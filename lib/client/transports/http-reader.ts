@@ -142,7 +142,8 @@ export class HttpReader {
     for (let wasInterrupted = false; !this.#host.isClosed; ) {
       this.#restartRequested = new AbortController();
       const { signal } = this.#restartRequested;
-      const all = [...this.#subscriptions];
+      // during a move, the core does not unsubscribe from a channel that the other connection has ended
+      const all = [...this.#subscriptions].filter(([channel]) => this.#context.readerOf!(channel));
       const batches = this.#splitIntoRequests(all);
       const { mayKeepOpen } = this.#tabs!;
       if (all.length === 0) {
@@ -276,7 +277,7 @@ export class HttpReader {
   }
 
   /** Requests a stream or, with `waitMs`, a poll. Uses POST only if the request cannot be expressed as a URL. */
-  #request(batch: Batch, waitMs: number | undefined, signal: AbortSignal): Promise<Response> {
+  async #request(batch: Batch, waitMs: number | undefined, signal: AbortSignal): Promise<Response> {
     // `moves`: this is halod's client, which can follow a redirect and come back
     const [path, parameter, accept] =
       waitMs === undefined
@@ -286,9 +287,11 @@ export class HttpReader {
       channel,
       after: this.#afterOf(channel),
       presence: this.#presenceOf(channel),
+      wasChosen: this.#context.readerOf!(channel)?.isRemoved || undefined,
     }));
-    // a URL states the wait in whole seconds, so a brief poll needs POST
-    const isPost = this.#mayPost && (waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
+    const removed = channels.flatMap(({ channel, wasChosen }) => (wasChosen ? this.#context.readerOf!(channel)! : []));
+    // a URL has no `wasChosen`, and states the wait in whole seconds, which is too coarse for a brief poll
+    const isPost = this.#mayPost && (removed.length > 0 || waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
     const url = this.#host.urlFor(path, [
       parameter,
       ['subscriptions', this.#chosenDigest],
@@ -296,12 +299,19 @@ export class HttpReader {
     ]);
     const body = isPost ? JSON.stringify({ channels, waitMs }) : undefined;
     // parallel polls leave no connections for repeats
-    if (waitMs === SHARED_WAIT_MS) return this.#host.request(url, body, signal);
-    return this.#host.read(url, { body, signal, accept, waitMs: waitMs ?? 0 });
+    const response = await (waitMs === SHARED_WAIT_MS
+      ? this.#host.request(url, body, signal)
+      : this.#host.read(url, { body, signal, accept, waitMs: waitMs ?? 0 }));
+    if (response.status === 200) for (const reader of removed) reader.isRemoved = false;
+    return response;
   }
 
   async #onRefusal(batch: Batch, response: Response): Promise<void> {
-    if (response.status === 202) return this.#deliver(await response.json(), new Map(), 'poll');
+    if (response.status === 202) {
+      // a new choice of the server, or a list of errors for the channels that it has removed
+      for (const message of [await response.json()].flat()) this.#deliver(message, new Map(batch), 'poll');
+      return;
+    }
     const { error, closeCode, isFromNode } = await refusalOf(response, this.#host.urlFor('', []));
     const [channel] = batch[0]!;
     // an earlier release (405) or a proxy (`CLOSED_ABNORMALLY`) may only refuse POST, so try GET

@@ -41,7 +41,7 @@ export interface TransportContext extends HeaderOptions {
   /** Milliseconds since this client was created. The node refuses it if the app has disconnected its user since then. */
   clientAgeMs(): number;
   /** The client's position in a channel, and its members. Absent for a publisher, which reads no channels. */
-  readerOf?(channel: string): Pick<ChannelReader, 'knownPosition' | 'members'> | undefined;
+  readerOf?(channel: string): Pick<ChannelReader, 'knownPosition' | 'members' | 'isRemoved'> | undefined;
 }
 
 export type OpenTransport = (url: string, events: TransportEvents, context: TransportContext) => TransportConnection;

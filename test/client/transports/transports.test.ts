@@ -48,7 +48,9 @@ test.serial('a poll that is downloading is silent only since its last bytes', as
     abortable: (run) => run(new AbortController()),
     read: async () => new Response(readable),
   };
-  const context: Partial<TransportContext> = { readerOf: () => undefined };
+  const context: Partial<TransportContext> = {
+    readerOf: () => ({ knownPosition: undefined, members: null, isRemoved: false }),
+  };
   const reader = new HttpReader(host as ReaderHost, context as TransportContext, false);
   t.teardown(() => reader.close());
   reader.subscribe('room', 'now');

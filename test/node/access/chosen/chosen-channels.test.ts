@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { Centrifuge } from 'centrifuge';
 import { Centrifuge as ProtobufCentrifuge } from 'centrifuge/build/protobuf';
 import { WebSocket } from 'ws';
-import { type ClientOptions, connect } from '../../../../lib/client/index.js';
+import { type ClientOptions, connect, type HalodError } from '../../../../lib/client/index.js';
 import type { CreateNodeOptions } from '../../../../lib/node/create-node.js';
 import type { Node } from '../../../../lib/node/node.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until } from '../../running.js';
@@ -39,7 +39,9 @@ async function startApp(t: ExecutionContext, count: number, options: CreateNodeO
   const say = async (...texts: string[]): Promise<void> => {
     for (const text of texts) await other.publish(text[0]!, text);
   };
-  return { node: nodes[0]!, other, database, warnings, choose, say };
+  /** The channels that the console lists among bob's refusals. */
+  const refused = async (): Promise<string[]> => (await other.userInfo('bob')).refusals.map(({ channel }) => channel);
+  return { node: nodes[0]!, other, database, warnings, choose, say, refused };
 }
 
 function openClient(t: ExecutionContext, node: Node, options: ClientOptions = {}) {
@@ -49,7 +51,9 @@ function openClient(t: ExecutionContext, node: Node, options: ClientOptions = {}
   client.on('message', ({ data }) => got.push(data));
   client.on('error', ({ message }) => problems.push(message));
   client.on('gap', ({ reason }) => problems.push(reason));
-  return { client, got, problems };
+  const lists: string[] = [];
+  client.on('chosenChannels', (channels) => lists.push(channels.join('')));
+  return { client, got, problems, lists };
 }
 
 /** Waits for these messages, checks that there are no others, and empties the list. */
@@ -156,6 +160,62 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     },
   );
 
+  test.serial(`over ${transport}, the client lists its channels, and a change of rooms is not a problem`, async (t) => {
+    const { node, database, warnings, choose, refused } = await startApp(t, 2, { authorize: () => false });
+    const { client, problems, lists } = openClient(t, node, { transports });
+    t.is(client.chosenChannels, undefined);
+    await client.ready();
+    t.deepEqual(client.chosenChannels, ['a']);
+
+    const ends: string[] = [];
+    /** Subscribes to the channel as a page would, and waits until `remove` has ended that subscription. */
+    const leave = async (channel: string, remove: () => unknown): Promise<void> => {
+      const room = client.subscribe(channel, { presence: true });
+      room.on('error', (error) => ends.push((error as HalodError).code));
+      await client.ready();
+      await remove();
+      await until(() => room.closed, `the end of ${channel}`);
+    };
+    await leave('a', () => choose('c', 'b'));
+    await choose('b', 'c');
+    // the client learns of this change only from its next connection
+    await leave('b', () => {
+      database.rooms = ['c'];
+      client.networkChanged();
+      return transport === 'websocket' || choose('c');
+    });
+    await leave('c', () => choose());
+    t.deepEqual(lists, ['a', 'bc', 'c', '']);
+    t.deepEqual(ends, ['forbidden', 'forbidden', 'forbidden']);
+    t.deepEqual([...problems, ...(await refused())], []);
+    t.notRegex(warnings.join(), /refused user/);
+
+    client.subscribe('a');
+    await until(() => problems.length === 1, 'a real refusal');
+    t.deepEqual(await refused(), ['a']);
+  });
+
+  test.serial(`over ${transport}, a kick is an error, and takes the channel off the list`, async (t) => {
+    const { node, choose, refused } = await startApp(t, 1, { authorize: () => false });
+    await choose('a', 'b');
+    const { client, problems, lists } = openClient(t, node, { transports });
+    client.subscribe('a');
+    await client.ready();
+    await node.kick('bob', 'a', { for: '1h' });
+    await until(() => problems.length > 0, 'the error');
+    t.deepEqual(lists, ['ab', 'b']);
+    t.deepEqual(await refused(), ['a']);
+  });
+
+  test.serial(`over ${transport}, the list is empty for a visitor, and if the app chooses no channels`, async (t) => {
+    for (const options of [{ authenticate: () => null }, { subscriptions: undefined }]) {
+      const { node } = await startApp(t, 1, options);
+      const { client, lists } = openClient(t, node, { transports });
+      await client.ready();
+      t.deepEqual(lists, ['']);
+    }
+  });
+
   test.serial(`over ${transport}, a client reads nothing while the hook fails, and then catches up`, async (t) => {
     const { node, database, warnings, choose, say } = await startApp(t, 1);
     await choose('a', 'b');
@@ -171,6 +231,18 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     t.regex(warnings.join(), /subscriptions failed.*the database is down/);
   });
 }
+
+test.serial('a refresh that ends a subscription which the app never chose is an error', async (t) => {
+  let isAllowed = true;
+  const { node, choose, refused } = await startApp(t, 1, { authorize: () => isAllowed });
+  const { client, problems } = openClient(t, node);
+  client.subscribe('b');
+  await client.ready();
+  isAllowed = false;
+  await choose();
+  await until(() => problems.length > 0, 'the error');
+  t.deepEqual(await refused(), ['b']);
+});
 
 test.serial('a slow answer to a connect or to a refresh does not undo a later refresh', async (t) => {
   const { node, database, choose, say } = await startApp(t, 1);
@@ -195,13 +267,14 @@ test.serial('a slow answer to a connect or to a refresh does not undo a later re
 test.serial(
   'the node ends the subscription of a client that ignores the new list, and a ban outranks the list',
   async (t) => {
-    const { node, warnings, choose, say } = await startApp(t, 2, { authorize: () => false });
+    const { node, warnings, choose, say, refused } = await startApp(t, 2, { authorize: () => false });
     const socket = new TestSocket(t, `${node.url}/v1/ws?channel=a`);
     await until(() => socket.of('subscribed').length === 2);
     await node.kick('bob', 'c', { for: '1h' });
     await choose('b', 'c');
     await say('a1');
-    t.like(await socket.waitFor('error'), { channel: 'a', error: { code: 'forbidden' } });
+    t.like(await socket.waitFor('error'), { channel: 'a', error: { code: 'forbidden' }, removed: true });
+    t.deepEqual(await refused(), []);
     t.deepEqual(
       socket.of('subscriptions')[1]!.channels.map(({ channel }) => channel),
       ['b'],
@@ -264,7 +337,7 @@ for (const [format, Library] of [
   ['Protobuf', ProtobufCentrifuge as unknown as typeof Centrifuge],
 ] as const) {
   test.serial(`Centrifugo's client gets the channels as server-side subscriptions, in ${format}`, async (t) => {
-    const { node, choose, say } = await startApp(t, 2, { centrifugo: true, authorize: () => false });
+    const { node, choose, say, refused } = await startApp(t, 2, { centrifugo: true, authorize: () => false });
     const client = new Library(`${node.url.replace('http', 'ws')}/connection/websocket`, { websocket: WebSocket });
     t.teardown(() => client.disconnect());
     const got: string[] = [];
@@ -284,6 +357,19 @@ for (const [format, Library] of [
     await say('c1', 'b2', 'd1');
     client.connect();
     await expectOnly(t, got, '+@bob', '+b', '-c', '+d', 'b2', 'd1');
+
+    // a subscription of the page replaces the server-side one
+    client.disconnect();
+    const page = new Library(`${node.url.replace('http', 'ws')}/connection/websocket`, { websocket: WebSocket });
+    t.teardown(() => page.disconnect());
+    const room = page.newSubscription('b');
+    room.on('unsubscribed', ({ code }) => got.push(`-${code}`)).on('error', () => got.push('error'));
+    room.subscribe();
+    page.connect();
+    await room.ready();
+    await choose('d');
+    await expectOnly(t, got, '-2000');
+    t.deepEqual(await refused(), []);
   });
 }
 
