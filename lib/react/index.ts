@@ -10,6 +10,7 @@ import type { ViewStatus } from '../views/status.js';
 import type { ViewStore } from '../views/view.js';
 import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
 import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
+import { type ChosenChannelsView, ViewedChoice } from '../views/viewed-choice.js';
 import type { PatternStateView } from '../views/viewed-pattern-state.js';
 import { presenceJson, type SharedPresence, ViewedPresence } from '../views/viewed-presence.js';
 import type { StateView } from '../views/viewed-state.js';
@@ -203,6 +204,22 @@ export function usePresence<S>(channel: string | null, state?: S): SharedPresenc
   return present as SharedPresence<S>;
 }
 
+/**
+ * Returns the channels that the server's `subscriptions` hook has chosen for this user.
+ * @example
+ * ```tsx
+ * import { useChosenChannels } from 'halod/react';
+ *
+ * export function Rooms() {
+ *   const { channels } = useChosenChannels();
+ *   return channels?.map((channel) => <p key={channel}>{channel}</p>);
+ * }
+ * ```
+ */
+export function useChosenChannels(): ChosenChannelsView {
+  return useView((channels) => new ViewedChoice(channels.client), null);
+}
+
 /** The component keeps its view, because the provider forgets it while `<Activity>` hides the component. */
 function useView<Shown>(find: (channels: ViewedChannels) => ViewStore<Shown>, request: unknown): Shown {
   const channels = useChannels();
@@ -218,6 +235,7 @@ function useChannels(): ViewedChannels {
 }
 
 export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
+export type { ChosenChannelsView } from '../views/viewed-choice.js';
 export type { PatternStateView } from '../views/viewed-pattern-state.js';
 export type { SharedPresence } from '../views/viewed-presence.js';
 export type { StateView } from '../views/viewed-state.js';

@@ -6,6 +6,7 @@ import type { ChannelPattern, Client, Message, PresenceState } from '../client/i
 import {
   type ReactiveComponent,
   reactiveChannel,
+  reactiveChoice,
   reactiveMessages,
   reactivePresence,
   reactiveState,
@@ -14,6 +15,7 @@ import {
 import type { ViewStatus } from '../views/status.js';
 import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
 import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
+import type { ChosenChannelsView } from '../views/viewed-choice.js';
 import type { PatternStateView } from '../views/viewed-pattern-state.js';
 import type { SharedPresence } from '../views/viewed-presence.js';
 import type { StateView } from '../views/viewed-state.js';
@@ -137,6 +139,19 @@ export function usePresence<S extends PresenceState | object = PresenceState>(
   return reactivePresence<S>(useComponent(), getterOf(channel), getterOf(state));
 }
 
+/**
+ * Returns the channels that the server's `subscriptions` hook has chosen for this user.
+ * @example
+ * ```ts
+ * import { useChosenChannels } from 'halod/svelte';
+ *
+ * const chosen = useChosenChannels();
+ * ```
+ */
+export function useChosenChannels(): ChosenChannelsView {
+  return reactiveChoice(useComponent());
+}
+
 function useChannels(): ViewedChannels {
   const channels = svelte.getContext<ViewedChannels | undefined>(CHANNELS);
   if (channels === undefined) throw new Error('call provideHalod() first, in this component or in one around it');
@@ -178,6 +193,7 @@ function getterOf<T>(argument: MaybeGetter<T>): () => T {
 
 export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
 export type { ProviderOptions } from '../views/viewed-channels.js';
+export type { ChosenChannelsView } from '../views/viewed-choice.js';
 export type { PatternStateView } from '../views/viewed-pattern-state.js';
 export type { SharedPresence } from '../views/viewed-presence.js';
 export type { StateView } from '../views/viewed-state.js';

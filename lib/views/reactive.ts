@@ -6,6 +6,7 @@ import type { ViewStatus } from './status.js';
 import type { ViewStore } from './view.js';
 import type { ChannelView, ViewOptions } from './viewed-channel.js';
 import type { ViewedChannels } from './viewed-channels.js';
+import { type ChosenChannelsView, ViewedChoice } from './viewed-choice.js';
 import { presenceJson, type SharedPresence, ViewedPresence } from './viewed-presence.js';
 import type { StateView } from './viewed-state.js';
 import type { StreamView } from './viewed-stream.js';
@@ -71,6 +72,11 @@ export function reactivePresence<S>(
     () => void view().show(presenceJson(state())),
   );
   return result as SharedPresence<S>;
+}
+
+export function reactiveChoice(component: ReactiveComponent): ChosenChannelsView {
+  const view = new ViewedChoice(component.channels.client);
+  return follow(component, () => view, ['channels', 'status', 'reason', 'error'], []);
 }
 
 export function reactiveMessages(

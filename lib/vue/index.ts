@@ -6,6 +6,7 @@ import type { ChannelPattern, Client, Message, PresenceState } from '../client/i
 import {
   type ReactiveComponent,
   reactiveChannel,
+  reactiveChoice,
   reactiveMessages,
   reactivePresence,
   reactiveState,
@@ -14,6 +15,7 @@ import {
 import type { ViewStatus } from '../views/status.js';
 import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
 import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
+import type { ChosenChannelsView } from '../views/viewed-choice.js';
 import type { PatternStateView } from '../views/viewed-pattern-state.js';
 import type { SharedPresence } from '../views/viewed-presence.js';
 import type { StateView } from '../views/viewed-state.js';
@@ -171,6 +173,19 @@ export function usePresence<S extends PresenceState | object = PresenceState>(
   return refsOf(reactivePresence<S>(useComponent(), getterOf(channel), getterOf(state)));
 }
 
+/**
+ * Returns the channels that the server's `subscriptions` hook has chosen for this user.
+ * @example
+ * ```ts
+ * import { useChosenChannels } from 'halod/vue';
+ *
+ * const { channels } = useChosenChannels();
+ * ```
+ */
+export function useChosenChannels(): ViewRefs<ChosenChannelsView> {
+  return refsOf(reactiveChoice(useComponent()));
+}
+
 function useChannels(): ViewedChannels {
   const channels = Vue.inject(CHANNELS, undefined);
   if (channels === undefined) throw new Error('call this in the setup of a component inside <HalodProvider>');
@@ -214,6 +229,7 @@ function refsOf<T extends object>(view: T): ViewRefs<T> {
 
 export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
 export type { ProviderOptions } from '../views/viewed-channels.js';
+export type { ChosenChannelsView } from '../views/viewed-choice.js';
 export type { PatternStateView } from '../views/viewed-pattern-state.js';
 export type { SharedPresence } from '../views/viewed-presence.js';
 export type { StateView } from '../views/viewed-state.js';

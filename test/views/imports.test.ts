@@ -14,6 +14,7 @@ const MODULES: Record<string, readonly string[]> = {
   useStream: ['viewed-stream'],
   usePresence: ['viewed-presence'],
   useMessages: ['messages'],
+  useChosenChannels: ['viewed-choice'],
 };
 
 async function bundle(contents: string, external = Object.keys(PROVIDERS)) {

@@ -4,10 +4,12 @@ import { flushSync } from 'react-dom';
 import { hydrateRoot } from 'react-dom/client';
 import { renderToString } from 'react-dom/server';
 import * as hooks from '../../lib/react/index.js';
-import type { AnyHook, HookCall, PageContent, UiLibrary } from './library.js';
+import { type AnyHook, childrenOf, type HookCall, type PageContent, type UiLibrary } from './library.js';
 
-function Call({ hook, channel, second, text }: HookCall): ReactNode {
-  return h('p', null, text((Reflect.get(hooks, hook) as AnyHook)(channel, second)));
+function Call(call: HookCall): ReactNode {
+  const result = (Reflect.get(hooks, call.hook) as AnyHook)(call.channel, call.second);
+  const children = childrenOf(call, result).map(([key, child]) => h(Call, { key, ...child }));
+  return h(Fragment, null, h('p', null, call.text(result)), children);
 }
 
 function pageOf({ login, options, calls, isHidden }: PageContent): ReactNode {

@@ -38,6 +38,7 @@ const people = component(
     `[${members.map(({ user, state = {} }) => user + Object.values(state))}] ${error ? 'error' : ''}`,
 );
 const listener = component('useMessages', () => 'listening');
+const chosen = component('useChosenChannels', ({ status, channels }) => `${status} ${channels ?? 'unknown'}`);
 const name = component('useClient', ({ user, publish }) => `${user} ${typeof publish}`);
 
 const connectionsOf = (node: Node): number => node.core.cluster().nodes[0]!.connections;
@@ -71,6 +72,7 @@ async function openPage(t: ExecutionContext, library: UiLibrary, calls: HookCall
   return {
     node,
     serverText,
+    logged: (): unknown[] => logs.flatMap((log) => log.mock.calls.map((call) => call.arguments)),
     change,
     show: (...next: HookCall[]) => change({ calls: next }),
     async shows(expected: string): Promise<void> {
@@ -254,6 +256,41 @@ const SITUATIONS: Record<string, (t: ExecutionContext, open: Open, library: UiLi
     await page.shows('[alice!] / connected 1,2,3,4 / connected 2,3,4 / connected k / streaming 1234 / listening');
     await until(() => heard.includes('4'), 'the listener');
     t.deepEqual(heard, ['2', '4']);
+  },
+
+  async 'a page shows each chosen channel, and a change of rooms is not an error'(t, open) {
+    let rooms: string[] = [];
+    const each = (room: string) => [
+      list(room, { last: 5 }),
+      people(room, { mood: '!' }),
+      keys(room),
+      listener(room, () => {}),
+    ];
+    const page = await open([{ ...chosen(), each }], { subscriptions: () => rooms, authorize: () => false });
+    t.is(page.serverText, 'connecting unknown');
+    for (const room of ['a', 'b']) await page.node.publish(room, `in-${room}`);
+    const loggedBefore = page.logged();
+    for (const transport of ['websocket', 'sse', 'poll'] as const) {
+      rooms = [];
+      await page.change({ login: transport, options: { url: page.node.url, transports: [transport] } });
+      await page.shows('connected');
+      for (const room of ['a', 'b']) {
+        rooms = [room];
+        await page.node.refresh(transport);
+        await page.shows(`connected ${room} / connected in-${room} / [${transport}!] / connected / listening`);
+      }
+      t.deepEqual((await page.node.userInfo(transport)).refusals, []);
+    }
+    t.notRegex(rendered.join('\n'), /closed|error/);
+    t.deepEqual(page.logged(), loggedBefore);
+  },
+
+  async 'the list of chosen channels says why the client has closed'(t, open) {
+    const page = await open([chosen()], { subscriptions: () => ['b', 'a'] });
+    await page.shows('connected a,b');
+    await page.node.disconnect('alice');
+    await page.shows('closed a,b');
+    t.like(result.error, { code: 'forbidden' });
   },
 
   async 'a stream skips null, and can be stopped'(_, open) {

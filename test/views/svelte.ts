@@ -24,10 +24,12 @@ const COMPONENTS: Record<string, string> = {
   'Call.svelte': `
     <script>
       import * as hooks from 'halod/svelte';
-      let { hook, channel, second, text } = $props();
+      import Call from 'Call.svelte';
+      let { hook, channel, second, text, each } = $props();
       const result = hooks[hook](() => channel, hook === 'useMessages' ? second : () => second);
     </script>
-    <p>{text(result)}</p>`,
+    <p>{text(result)}</p>
+    {#each (each && result.channels?.flatMap(each)) ?? [] as call (call.hook + call.channel)}<Call {...call} />{/each}`,
 };
 
 const ENTRIES = {

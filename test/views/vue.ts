@@ -2,7 +2,7 @@
 import { type App, type Component, computed, createSSRApp, h, KeepAlive, nextTick, proxyRefs, shallowRef } from 'vue';
 import { renderToString } from 'vue/server-renderer';
 import * as hooks from '../../lib/vue/index.js';
-import type { AnyHook, HookCall, PageContent, UiLibrary } from './library.js';
+import { type AnyHook, childrenOf, type HookCall, type PageContent, type UiLibrary } from './library.js';
 
 const Call: Component<{ call: HookCall }> = {
   props: ['call'],
@@ -13,7 +13,11 @@ const Call: Component<{ call: HookCall }> = {
       computed(() => props.call.channel),
       hook === 'useMessages' ? second : () => props.call.second,
     );
-    return () => h('p', props.call.text(result && proxyRefs(result)));
+    const fields = result && proxyRefs(result);
+    return () => [
+      h('p', props.call.text(fields)),
+      ...childrenOf(props.call, fields).map(([key, call]) => h(Call, { key, call })),
+    ];
   },
 };
 
