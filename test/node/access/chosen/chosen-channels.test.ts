@@ -208,8 +208,9 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
   });
 
   test.serial(`over ${transport}, the list is empty for a visitor, and if the app chooses no channels`, async (t) => {
-    for (const options of [{ authenticate: () => null }, { subscriptions: undefined }]) {
-      const { node } = await startApp(t, 1, options);
+    const apps: CreateNodeOptions[] = [{ subscriptions: () => ['a'] }, { authenticate: () => ({ user: 'bob' }) }];
+    for (const options of apps) {
+      const node = await startNode(t, { slots: 64, ...options });
       const { client, lists } = openClient(t, node, { transports });
       await client.ready();
       t.deepEqual(lists, ['']);
