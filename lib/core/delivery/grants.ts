@@ -6,6 +6,7 @@ import { isEnd } from '../../wire/message-kind.js';
 import type { PublishItem } from '../../wire/messages.js';
 import { checkUser, SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
+import type { LoginGrant } from '../host/ports.js';
 
 /** The permissions in a token, or `all` if tokens are not used. `*` in a pattern matches any characters. */
 export interface Grants {
@@ -25,11 +26,6 @@ export interface Grants {
   readonly chosen?: ChosenGrants;
   /** Present if an app has identified the user by the client's request. */
   readonly login?: LoginGrant;
-}
-
-export interface LoginGrant {
-  /** Why the client must not go on after a `reauthenticate`; null if it may. */
-  readonly refusal: HalodError | null;
 }
 
 export interface ChosenGrants {

@@ -5,7 +5,6 @@ import type { AppendResult, NewMessage } from '../../wire/entry/entry.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import type { ClusterEvent } from '../cluster/events.js';
 import type { SavedMembership } from '../cluster/membership/memory.js';
-import type { Grants } from '../delivery/grants.js';
 import type { CommitWatcher, JournalPort } from '../log/ports.js';
 import type { Random } from '../runtime/random.js';
 
@@ -24,10 +23,16 @@ export interface DrainProgress {
   readonly entriesLeft: number;
 }
 
+/** The app's answer about who a client is. */
+export interface LoginGrant {
+  /** Why the client must not go on after a `reauthenticate`; null if it may. */
+  readonly refusal: HalodError | null;
+}
+
 /** A byte stream between a client and an address in the option `sockets`. Such a client has no session. */
 export interface OpenSocket {
   readonly user: string;
-  readonly grants: Grants;
+  readonly login?: LoginGrant | undefined;
   /** Closes the socket if its client has lost access. */
   enforce(): void;
 }
@@ -41,8 +46,8 @@ export interface NodePorts {
   revocationsChanged?(): void;
   /** Present if the app chooses its users' channels. Calls `done`, in a later step, once their clients have the new ones. */
   readonly chooseAgain?: ((users: readonly string[], done: () => void) => void) | undefined;
-  /** Asks the app again who these connections of the user are. Calls `done`, in a later step, once their grants say so. */
-  readonly reauthenticate?: (user: string, connections: readonly Grants[], done: () => void) => void;
+  /** Asks the app again about these logins of the user. Calls `done`, in a later step, once each is confirmed or refused. */
+  readonly reauthenticate?: (user: string, logins: readonly LoginGrant[], done: () => void) => void;
   /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */
   readonly onRefusal?: (account: string, error: HalodError) => void;
   /** Asked before a message that may be large enters the cluster at this node. Returns a refusal, or null to accept it. */

@@ -2,7 +2,7 @@
 
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
-import type { Grants } from '../../core/delivery/grants.js';
+import type { LoginGrant } from '../../core/host/ports.js';
 import type { Identity } from '../peers/identity.js';
 import { append } from '../process/core-queries.js';
 import type { Stats } from '../process/stats.js';
@@ -72,10 +72,10 @@ export class AccessControl {
     await this.revoker.open(this.#options.data);
   }
 
-  /** Resolves once the grants of each connection say whether its session has ended. */
-  reauthenticate(user: string, connections: readonly Grants[]): Promise<void> {
+  /** Resolves once each login is confirmed or has a refusal. */
+  reauthenticate(user: string, logins: readonly LoginGrant[]): Promise<void> {
     this.#service?.forgetIdentitiesOf(user);
-    return this.#parts.authorizer.logins.onLogout(user, connections);
+    return this.#parts.authorizer.logins.onLogout(user, logins);
   }
 
   refuseClients(): void {

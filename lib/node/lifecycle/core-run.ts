@@ -122,8 +122,8 @@ export class CoreRun {
       chooseAgain: choices.isEnabled
         ? (users, done) => choices.refresh(users, () => this.#ports.step(done))
         : undefined,
-      reauthenticate: (user, connections, done) =>
-        void accessControl.reauthenticate(user, connections).then(() => this.#ports.step(done)),
+      reauthenticate: (user, logins, done) =>
+        void accessControl.reauthenticate(user, logins).then(() => this.#ports.step(done)),
       openSockets: () => listeners.sockets?.tunnels,
       sendFrame: (peer, url, bytes) => {
         stats.framesOut++;

@@ -4,8 +4,8 @@
  */
 import { CLOSE } from '../../../base/errors.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
-import type { Grants } from '../../delivery/grants.js';
 import type { BaseParts } from '../../host/base-parts.js';
+import type { LoginGrant } from '../../host/ports.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { Session } from '../session/session.js';
 import type { Permissions } from './permissions.js';
@@ -49,10 +49,12 @@ export class Enforcement {
     this.#run(COST_PER_SHARE);
   }
 
-  /** The grants of the user's sessions and sockets. */
-  connectionsOf(user: string): Grants[] {
+  /** The logins of the user's sessions and sockets. */
+  loginsOf(user: string): LoginGrant[] {
     const sockets = [...(this.#parts.ports.openSockets?.() ?? [])].filter((socket) => socket.user === user);
-    return [...this.#parts.sessions.ofUser(user), ...sockets].map(({ grants }) => grants);
+    return [...this.#parts.sessions.ofUser(user).map(({ grants }) => grants), ...sockets].flatMap(
+      ({ login }) => login ?? [],
+    );
   }
 
   /** Calls back once all revocations so far are enforced, which is usually at once. */

@@ -99,7 +99,7 @@ export class RevocationSpread {
     for (const logout of entries.filter(isLogout)) {
       if (ports.reauthenticate === undefined) break;
       pending++;
-      ports.reauthenticate(logout.subject, enforcement.connectionsOf(logout.subject), () => {
+      ports.reauthenticate(logout.subject, enforcement.loginsOf(logout.subject), () => {
         enforcement.enforce([logout]);
         onAnswered();
       });

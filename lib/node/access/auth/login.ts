@@ -6,7 +6,7 @@ import { IncomingMessage } from 'node:http';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
-import type { Grants, LoginGrant } from '../../../core/delivery/grants.js';
+import type { LoginGrant } from '../../../core/host/ports.js';
 
 type RequestHead = Pick<IncomingMessage, 'socket' | 'method' | 'url' | 'httpVersion' | 'headers' | 'rawHeaders'> & {
   readonly originalUrl?: string | undefined;
@@ -28,24 +28,19 @@ export class Logins {
     return this.#loggedOutAt.get(user) ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Resolves once each of the open connections is confirmed or has a refusal. It may be called within a step of the core. */
-  async onLogout(user: string, connections: readonly Grants[]): Promise<void> {
+  /** Resolves once each login is confirmed or has a refusal. It may be called within a step of the core. */
+  async onLogout(user: string, ofConnections: readonly LoginGrant[]): Promise<void> {
     this.#loggedOutAt.delete(user);
     remember(this.#loggedOutAt, user, performance.now(), LIMITS.revocationsMax);
-    await Promise.all([...connections.map(loginOf), ...this.#ofCalls].map((login) => login?.confirm()));
+    await Promise.all([...(ofConnections as Login[]), ...this.#ofCalls].map((login) => login.confirm()));
   }
 
   /** Runs the handler of an HTTP call, whose login is confirmed if its user logs out meanwhile. */
-  during(grants: Grants, handle: () => void | Promise<void>): void | Promise<void> {
-    const login = loginOf(grants);
-    if (login === undefined) return handle();
+  during(login: LoginGrant | undefined, handle: () => void | Promise<void>): void | Promise<void> {
+    if (!(login instanceof Login)) return handle();
     this.#ofCalls.add(login);
     return (login.confirm() ?? Promise.resolve()).then(handle).finally(() => this.#ofCalls.delete(login));
   }
-}
-
-function loginOf({ login }: Grants): Login | undefined {
-  return login as Login | undefined;
 }
 
 /** A copy, which leaves out the body and whatever middleware adds to the request. */

@@ -143,7 +143,7 @@ export class Router {
     const { ofApps, ofClients } = this.#context.bodies;
     const bodies = admitted.access.grants.isApp ? ofApps : ofClients;
     // only a publish keeps its body in memory until it is answered, so other calls release their budget once the body is read
-    return this.#context.authorizer.logins.during(admitted.access.grants, () =>
+    return this.#context.authorizer.logins.during(admitted.access.grants.login, () =>
       bodies.run(call.response, name === 'publish' ? 'handled' : 'read', () => route.handle(admitted, this.#context)),
     );
   }

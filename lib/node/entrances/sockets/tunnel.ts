@@ -6,8 +6,7 @@
 import type { Socket } from 'node:net';
 import { CLOSE, type HalodError } from '../../../base/errors.js';
 import type { Core } from '../../../core/core.js';
-import type { Grants } from '../../../core/delivery/grants.js';
-import type { OpenSocket } from '../../../core/host/ports.js';
+import type { LoginGrant, OpenSocket } from '../../../core/host/ports.js';
 import { SERVICE_FAILED, type SocketClose } from '../../../wire/client/socket-stream.js';
 import type { TokenBearer, TokenExpiry } from '../../access/auth/token-expiry.js';
 import type { Allowance, Quotas } from '../../access/limits/quotas.js';
@@ -91,8 +90,8 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
     return this.rights.access.user;
   }
 
-  get grants(): Grants {
-    return this.rights.access.grants;
+  get login(): LoginGrant | undefined {
+    return this.rights.access.grants.login;
   }
 
   /** Closes the socket if its client has lost access. The core may call this, because nothing here changes the core's state. */

@@ -72,6 +72,7 @@ const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
   kick: { path: '/v1/kick', body: { user: 'bob', channel: 'room' } },
   revoke: { path: '/v1/revoke', body: { user: 'bob' } },
   refresh: { path: '/v1/refresh', body: { user: 'bob' } },
+  reauthenticate: { path: '/v1/reauthenticate', body: { user: 'bob' } },
   openapi: { path: '/v1/openapi.json' },
   live: { path: '/livez' },
   ready: { path: '/readyz' },
