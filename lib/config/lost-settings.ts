@@ -59,8 +59,14 @@ function causeOfLoss(variable: string, { environment, readsEnvironment }: Settin
     if (readsEnvironment) return value === '' ? `${meant} is empty; give it a value, or remove it` : undefined;
     if (value !== '') return `it ignores ${meant}; add \`env: true\`, or \`env: false\` if that is right`;
   }
-  const misspelt = readsEnvironment && Object.keys(environment).find((name) => isMisspelling(name, variable));
-  return misspelt ? `it ignores ${JSON.stringify(misspelt)}; write ${variable}` : undefined;
+  if (!readsEnvironment) return undefined;
+  // as after `echo … >> .env`, if the file did not end with a line break
+  const assignment = new RegExp(`${variable}(?:_FILE)?=`);
+  for (const [name, value = ''] of Object.entries(environment)) {
+    if (isMisspelling(name, variable)) return `it ignores ${JSON.stringify(name)}; write ${variable}`;
+    if (assignment.test(value)) return `${variable} is part of the value of ${name}; put it on a line of its own`;
+  }
+  return undefined;
 }
 
 /** A mistake after `HALOD_` is an error already, so only the prefix, the case and the separators are left. */

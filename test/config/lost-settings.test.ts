@@ -52,6 +52,12 @@ test('an env file in UTF-16 is refused', async (t) => {
   await t.throwsAsync(addEnvironment({}, environment), { message: /UTF-16.*save it as UTF-8/ });
 });
 
+test('a variable that was appended to the last line of an env file gets a warning', async (t) => {
+  const warnings = await warningsOf(await environmentOf(t, `DATABASE=shop${LINE}\n`));
+  t.regex(warnings, /HALOD_TOKEN_SECRET is part of the value of DATABASE/);
+  t.false(warnings.includes(SECRET));
+});
+
 test('an undefined option does not hide the secret in the environment', async (t) => {
   const { given } = await addEnvironment({ tokenSecret: undefined as never }, { HALOD_TOKEN_SECRET: SECRET });
   t.deepEqual(given.tokenSecret, [SECRET]);
