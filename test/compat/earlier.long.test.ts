@@ -7,9 +7,10 @@ import { promisify } from 'node:util';
 import type * as currentLibrary from '../../lib/client/index.js';
 import type * as currentEntry from '../../lib/index.js';
 import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
+import { WIRE_WITH_LOGOUTS } from '../../lib/wire/peer/revocations.js';
 import { makeDirectory } from '../cli/backups.js';
 import { run } from '../cli/running.js';
-import { call, startNode, until } from '../node/running.js';
+import { call, startNode, TestSocket, until } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { testWithHistory } from './history.js';
 import { buildRelease, RELEASES, type Release } from './releases.js';
@@ -56,6 +57,22 @@ for (const release of RELEASES) {
     },
   );
 }
+
+testWithHistory('a node of an earlier release counts as missing in a logout, and closes no connection', async (t) => {
+  const release = RELEASES.findLast(({ wire }) => wire < WIRE_WITH_LOGOUTS)!;
+  const { createNode } = await load<typeof currentEntry>(release, 'index.js');
+  const old = await createNode({ port: 0, relay: true, authenticate: () => ({ user: 'ann' }) });
+  t.teardown(() => old.close({ drain: false }));
+  const node = await startNode(t, { seeds: [old.url] });
+  const socket = new TestSocket(t, `${old.url}/v1/ws?channel=room`);
+  await socket.waitFor('subscribed', 2);
+
+  t.deepEqual(await node.reauthenticate('ann'), { nodes: 1, missing: 1 });
+
+  t.is(old.core.revocations.digest, node.core.revocations.digest);
+  await node.publish('room', 1);
+  await socket.waitFor('message');
+});
 
 testWithHistory(
   'large messages wait for the upgrade, and then 1.0.0-rc.4 can only read them as a client',
