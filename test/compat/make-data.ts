@@ -19,7 +19,13 @@ interface StoringNode extends Running {
   readonly url: string;
 }
 
-const CONFIG = { cluster: 'fixture', history: 1000, 'history-bytes': '2MiB', 'history-age': '2d' };
+const CONFIG = {
+  cluster: 'fixture',
+  history: 1000,
+  'history-bytes': '2MiB',
+  'history-age': '2d',
+  'message-size': '1MB',
+};
 const NAMES = ['room:1', '@alice', '@José/ünï', 'emoji 🎉 with spaces', 'a/b?c=d&e#f%2F', '__proto__', 'x'.repeat(255)];
 const VALUES = [null, false, -1.5, '', 'ünï 🎉 "quoted"\n', [1, [2]], { a: { b: null } }, 'long '.repeat(10_000)];
 const KEYED = ['keys', 'keys-beyond-history', 'keys-cleared', 'keys-ended'];
@@ -35,6 +41,7 @@ const CHANNELS = [
   'edited',
   'ended',
   'order:1',
+  'large',
 ];
 const REPEATS = [
   { message: { channel: 'reused', id: 'a', data: 'a third time' } },
@@ -42,9 +49,10 @@ const REPEATS = [
   { message: { channel: 'keys-beyond-history', key: 'kept', data: 'other', ifAbsent: true }, code: 'exists' },
 ];
 
+const RETRIES = { attempts: 9, backoff: 0 };
 const GROUPS = [
   { name: 'billing', choice: { match: 'order:*' }, done: 2 },
-  { name: 'mail', choice: { channels: ['order:1'] }, done: 0 },
+  { name: 'mail', choice: { channels: ['order:1'], ...RETRIES }, done: 0 },
 ];
 const ORDERS = ['first', 'second', 'third', 'fourth'];
 const REVOKED = [
@@ -175,14 +183,19 @@ async function describe(nodes: readonly StoringNode[]): Promise<StoredSet> {
     states: Object.fromEntries(states),
     repeats: REPEATS,
     groups: Object.fromEntries(GROUPS.map(({ name, done }) => [name, ORDERS.slice(done)])),
+    retries: { mail: RETRIES },
     revoked: REVOKED,
   };
 }
 
-/** A node that was stopped, and whose file was rewritten at a restart, with a backup of it. */
+/**
+ * A node that was stopped, and whose file was rewritten at a restart, with a backup of it. Only this set has a large message, so
+ * the archive has both formats that a release writes.
+ */
 async function makeSingle(backup: string): Promise<StoredSet> {
   const first = await startNode('single');
   await fill(first);
+  await publishAt(first, [{ channel: 'large', data: 'large '.repeat(30_000) }]);
   await stop([first], 'SIGTERM');
   const node = await startNode('single');
   await succeed(post(node, '/v1/publish', { channel: NAMES[0], data: 'in a second log' }));
@@ -214,7 +227,8 @@ try {
   };
   const expected: StoredData = { madeBy: VERSION, createdAt, sets, backup };
   await writeFile(join(folder, 'expected.json'), JSON.stringify(expected));
-  execFileSync('tar', ['-czf', archive, '--exclude', 'lock-*', '-C', folder, '.']);
+  // a reserve only occupies space on the disk, and does not compress
+  execFileSync('tar', ['-czf', archive, '--exclude', 'lock-*', '--exclude', 'reserve', '-C', folder, '.']);
   console.log(`wrote ${archive}`);
 } finally {
   await stop(started, 'SIGKILL');

@@ -53,6 +53,8 @@ export interface StoredSet {
   /** The ids of the messages that wait in each group. Releases before 1.0.0-rc.3 have neither this field nor the next. */
   readonly groups?: Readonly<Record<string, readonly string[]>>;
   readonly revoked?: readonly { readonly kind: string; readonly subject: string; readonly channel: string }[];
+  /** The settings of the groups that have their own. Releases before 1.0.0-rc.5 do not have this field. */
+  readonly retries?: Readonly<Record<string, { readonly attempts: number; readonly backoff: number }>>;
 }
 
 export interface StoredData {
@@ -144,6 +146,8 @@ export async function assertHolds(
   for (const channel of set.refuses)
     t.like(await post(node, '/v1/publish', { channel, data: 'too late' }), { body: { error: { code: 'ended' } } });
   for (const [name, ids] of Object.entries(set.groups ?? {})) t.deepEqual(await waitingIn(node, name), ids, name);
+  for (const [name, retries] of Object.entries(set.retries ?? {}))
+    t.like((await call(node, `/v1/groups/${name}`)).body, retries, name);
 }
 
 /** Takes a batch of the group, and returns it undone. */
