@@ -13,32 +13,34 @@ import { emptyFolder } from './stored.js';
 
 /** By folder, the files that use halod as an app does, and take only seconds. */
 const FILES: Readonly<Record<string, string>> = {
-  adapters: 'graphql resumable-stream socket-io-broadcast',
-  cli: 'inspect',
-  client: 'ephemeral first-mistakes headers keys misspelled-options pattern-access',
-  examples: 'python.long servers.long',
-  node: 'channel-rules deletions early-close edits inspection older-programs patterns presence senders',
-  'node/app': 'app-mistakes app-servers calls.long events stopped-node stream-recipe streams.long webhooks writable',
-  'node/auth': 'auth-service create-token limited-keys origins publish-hook revoking',
-  'node/groups': 'consume groups',
-  'node/http': 'admin http http-readers state-call',
-  'node/protocols/centrifugo': 'api commands',
-  'node/transports': 'stream websocket',
-  react: 'channel hooks',
-  reader: 'subscriptions',
+  adapters: 'ai.long graphql resumable-stream socket-io-broadcast',
+  cli: 'inspect.medium',
+  client: 'ephemeral first-mistakes keys.medium misspelled-options.medium pattern-access.medium',
+  'client/transports': 'headers.medium',
+  examples: 'servers.long',
+  node: 'channel-rules shared-node',
+  'node/access/auth':
+    'auth-service.medium callback-mistakes create-token limited-keys.medium origins.medium publish-hook revoking.medium to-request token-mistakes',
+  'node/access/chosen': 'chosen-channels',
+  'node/app':
+    'app-mistakes.medium app-servers.medium calls.long events.medium older-programs.medium stopped-node.medium stream-recipe webhooks writable',
+  'node/entrances': 'senders',
+  'node/entrances/protocols/centrifugo': 'api.medium commands',
+  'node/entrances/routes': 'admin http http-readers.medium state-call',
+  'node/entrances/transports': 'presence stream websocket',
+  'node/lifecycle': 'early-close',
+  'node/services': 'deletions edits',
+  'node/services/groups': 'consume groups.medium',
+  'node/services/inspection': 'inspection.medium',
+  'node/services/patterns': 'patterns',
+  'node/services/streams': 'streams.long',
+  react: 'channel.medium hooks',
+  reader: 'subscriptions.medium',
+  views: 'situations',
 };
 
 /** The tests that must fail, by title, each with the reason why that is right. A new release empties this list. */
-const EXCEPTIONS: Readonly<Record<string, string>> = {
-  '`onPublish` sees a stop and may refuse it, but the schema does not':
-    "A user's own text at the end of a stream is now `forbidden`, before the schema can refuse it.",
-};
-
-/** These replace private names of the Python client, and without that would wait or call made-up hosts. test/python has both. */
-const LEFT_OUT = [
-  'history raises a HalodError that is also the error of the network',
-  'addresses share the cap of the backoff while nodes are gone',
-];
+const EXCEPTIONS: Readonly<Record<string, string>> = {};
 
 /** Makes `FILES` the quick tests of the release, whose runner then saves time by loading them in batches. */
 async function chooseTests(folder: string): Promise<void> {
@@ -55,11 +57,7 @@ testWithHistory(`the tests of ${LAST_RELEASE.commit} pass with today's library`,
   const cwd = await emptyFolder(t);
   await buildTestsOf(LAST_RELEASE, cwd);
   await chooseTests(join(cwd, 'dist/test'));
-  const runner = spawn(
-    process.execPath,
-    ['dist/test/batches/main.js', 'quick', '--tap', ...LEFT_OUT.map((title) => `--match=!*${title}*`)],
-    { cwd },
-  );
+  const runner = spawn(process.execPath, ['dist/test/batches/main.js', 'quick', '--tap'], { cwd });
   t.teardown(() => void runner.kill());
   const [tap, stderr] = await Promise.all([text(runner.stdout), text(runner.stderr), once(runner, 'close')]);
 

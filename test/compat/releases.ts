@@ -10,7 +10,7 @@ import { followMovedModules } from './moved-modules.js';
 export interface Release {
   readonly commit: string;
   readonly version: string;
-  /** The format of its history on disk. */
+  /** The newest format of its history on disk. */
   readonly format: number;
   /** The version of its protocol between nodes; 0 for a release with an earlier handshake. */
   readonly wire: number;
@@ -24,6 +24,7 @@ export const RELEASES: readonly Release[] = [
   { commit: '9ae78eb6', version: '1.0.0-rc.2', format: 3, wire: 2 },
   { commit: 'b7056732', version: '1.0.0-rc.3', format: 4, wire: 3 },
   { commit: '5d5625b9', version: '1.0.0-rc.4', format: 5, wire: 4 },
+  { commit: 'e9657a83', version: '1.0.0-rc.5', format: 6, wire: 5 },
 ];
 
 export const LAST_RELEASE = RELEASES.at(-1)!;
@@ -65,12 +66,12 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   }
 }
 
-/** Puts the tests and examples of a release into an empty folder, with today's library and Python client in place of its own. */
+/** Puts the tests and examples of a release into an empty folder, with today's library in place of its own. */
 export async function buildTestsOf({ commit }: Release, folder: string): Promise<void> {
   await extract(commit, folder);
   await compile(folder, ['test/**/*.ts', 'bench', 'examples/**/*.ts']);
   await followMovedModules(join(folder, 'dist'));
-  for (const path of ['node_modules', 'package.json', 'dist/lib', 'examples/python']) {
+  for (const path of ['node_modules', 'package.json', 'dist/lib']) {
     await rm(join(folder, path), { force: true, recursive: true });
     await symlink(join(ROOT, path), join(folder, path));
   }
