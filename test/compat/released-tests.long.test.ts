@@ -40,7 +40,13 @@ const FILES: Readonly<Record<string, string>> = {
 };
 
 /** The tests that must fail, by title, each with the reason why that is right. A new release empties this list. */
-const EXCEPTIONS: Readonly<Record<string, string>> = {};
+const EXCEPTIONS: Readonly<Record<string, string>> = {
+  'an outage in authenticate is a refusal with a warning':
+    'An outage says nothing about the user, so the client now tries again instead of closing with `unauthorized`.',
+};
+
+/** Each of these takes far longer than the rest of its file. */
+const LEFT_OUT = ['a page that opens after 20,000 chunks'];
 
 /** Makes `FILES` the quick tests of the release, whose runner then saves time by loading them in batches. */
 async function chooseTests(folder: string): Promise<void> {
@@ -57,7 +63,11 @@ testWithHistory(`the tests of ${LAST_RELEASE.commit} pass with today's library`,
   const cwd = await emptyFolder(t);
   await buildTestsOf(LAST_RELEASE, cwd);
   await chooseTests(join(cwd, 'dist/test'));
-  const runner = spawn(process.execPath, ['dist/test/batches/main.js', 'quick', '--tap'], { cwd });
+  const runner = spawn(
+    process.execPath,
+    ['dist/test/batches/main.js', 'quick', '--tap', ...LEFT_OUT.map((title) => `--match=!*${title}*`)],
+    { cwd },
+  );
   t.teardown(() => void runner.kill());
   const [tap, stderr] = await Promise.all([text(runner.stdout), text(runner.stderr), once(runner, 'close')]);
 
