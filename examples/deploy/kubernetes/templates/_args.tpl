@@ -6,8 +6,9 @@
 {{- /* toJson, because a million would become 1e+06 */}}
 {{- $text := kindIs "string" $each | ternary $each (toJson $each) }}
 {{- if and (eq $name "channels") (kindIs "map" $each) }}{{ $text = include "halod.channelRules" $each }}{{ end }}
-{{- /* the console is the only switch that is on by default */}}
+{{- /* only these two switches are on by default */}}
 {{- if eq $name "console" }}{{ if eq $text "false" }}{{ $args = append $args "--no-console" }}{{ end }}
+{{- else if eq $name "anonymous" }}{{ if eq $text "false" }}{{ $args = append $args "--no-anonymous" }}{{ end }}
 {{- else if eq $text "true" }}{{ $args = append $args (print "--" $name) }}
 {{- else if not (has $text (list "false" "null")) }}{{ $args = append $args (print "--" $name "=" $text) }}
 {{- end }}
