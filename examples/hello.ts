@@ -5,6 +5,7 @@
 import { connect } from '../lib/client/index.js';
 import { createNode } from '../lib/index.js';
 
+// Open on purpose: these nodes listen only on this machine, and believe the name that a client gives.
 const first = await createNode({ port: 0 });
 const second = await createNode({ port: 0, seeds: [first.url] });
 console.log(`nodes at ${first.url} and ${second.url}`);

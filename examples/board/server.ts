@@ -15,11 +15,11 @@ const { outputFiles } = await build({ entryPoints: [page], bundle: true, format:
 const app = express().use(express.static(fileURLToPath(new URL('../../../examples/board/public', import.meta.url))));
 app.get('/page.js', (_req, res) => res.type('js').send(outputFiles[0]!.text));
 app.get('/token', async (req, res) => {
-  // check the login here
+  // Check the login here. Every board is open to all users on purpose.
   res.send(await createToken({ user: String(req.query['user']), secret: tokenSecret, channels: ['board:*'] }));
 });
 const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
 // `env` reads the HALOD_… variables
-await createNode({ server, tokenSecret, env: true, handleSignals: true });
+await createNode({ server, anonymous: false, tokenSecret, tokenRequireChannels: true, env: true, handleSignals: true });
 
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

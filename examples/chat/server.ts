@@ -19,9 +19,11 @@ const halod = await createNode({
   server,
   handleSignals: true,
   env: true, // reads the HALOD_… variables
+  anonymous: false,
   use: sessionMiddleware, // gives `authenticate` the session
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
-  authorize: ({ user }, _action, channel) => user !== '' && channel.startsWith('room:'),
+  // The rooms are open to all users on purpose. For private rooms, check here that the user is a member.
+  authorize: (_who, _action, channel) => channel.startsWith('room:'),
 });
 
 app.get('/', (_req, res) =>

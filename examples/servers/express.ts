@@ -1,4 +1,4 @@
-/** A halod node in an Express app. The app's session names the user; without a login, clients are anonymous. */
+/** A halod node in an Express app. The app's session names the user, and only members may read the news. */
 import type { AddressInfo } from 'node:net';
 import cookieSession from 'cookie-session';
 import express from 'express';
@@ -8,17 +8,24 @@ const session = cookieSession({ secret: process.env['SECRET'] ?? 'a secret for y
 const app = express().use(session, express.json());
 const server = app.listen(Number(process.env['PORT'] ?? 3000));
 
+const members = new Map([['news', ['alice', 'bob']]]); // stands in for your database
+
+// Express's middleware does not run for /halod, so only these options protect the channels.
 const node = await createNode({
   server,
   handleSignals: true,
+  anonymous: false,
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
+  authorize: ({ user }, _action, channel) => members.get(channel)?.includes(user) ?? false,
 });
 
 app.post('/login', (req, res) => {
+  // check the password here
   req.session!['user'] = req.body.user;
   res.json({});
 });
+// Anyone may call this route. A real app checks its login here.
 app.post('/news', async (req, res) => {
   res.json(await node.publish('news', req.body));
 });

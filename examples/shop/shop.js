@@ -41,8 +41,10 @@ export async function startShop(url, port) {
   await once(server, 'listening');
   const node = await createNode({
     server,
+    anonymous: false,
     authenticate: (request) => ({ user: customerOf(request) }),
-    // only the customer can read the channel that is named after them
+    // customers need no permission to read the channel that is named after them, and may use no other
+    authorize: () => false,
     sources: [{ name: 'shop', url, table: 'shop_outbox', channel: '@{customer}' }],
     // also serves the client as plain modules for this page; an app bundles `halod/client` instead
     console: true,

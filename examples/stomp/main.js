@@ -16,6 +16,11 @@ const server = createServer((request, response) => {
 });
 server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1');
 
-const node = await createNode({ server, sockets: [`stomp=${process.env.BROKER ?? '127.0.0.1:61613'}`] });
+// Open on purpose: any program on this machine may reach the broker.
+const node = await createNode({
+  server,
+  anonymous: true,
+  sockets: [`stomp=${process.env.BROKER ?? '127.0.0.1:61613'}`],
+});
 node.on('warning', (text) => console.warn(text));
 console.log(`open ${new URL('/', node.url)}`);

@@ -85,6 +85,7 @@ const FRAMEWORKS: Record<string, Framework> = {
 
 const PATIENCE_MS = 240_000;
 const KEY = 'the api key of this test';
+const AS_ALICE = { cookie: 'user=alice' };
 const frameworkTest = testsThatNeed(
   CHROMIUM && HAS_NEW_NODE,
   'install Chromium, and use Node 24 or run test/surroundings/runtimes/install',
@@ -116,13 +117,14 @@ async function develop(t: ExecutionContext, app: FrameworkApp, framework: Framew
   const { page, problems } = await visit(browser, site.url);
   await sayHello(page, 'alice says hello');
   t.deepEqual(problems, []);
+  t.is((await call(site, '/halod/v1/history/news')).status, 401, 'a visitor must not read the news');
 
   await app.edit(framework.hooks, 'says', 'shouts');
   await eventually('the edited hook', async () => {
     // frameworks run an edited module when a request needs it
     await announce(port, 'after the edit');
-    await post(site, '/halod/v1/publish', { channel: 'probe', data: { text: '' } });
-    return (await historyOf(port, 'probe')).includes('shouts');
+    await post(site, '/halod/v1/publish', { channel: 'news', data: { text: '' } }, AS_ALICE);
+    return (await historyAt(port)).includes('shouts');
   });
   await sayHello(page, 'alice shouts hello');
   if (framework.config !== undefined) {
@@ -131,7 +133,7 @@ async function develop(t: ExecutionContext, app: FrameworkApp, framework: Framew
     await announce(port, 'after the restart');
     await page.waitForSelector('text=after the restart');
   }
-  t.regex(await historyOf(port, 'news'), /before the edit/);
+  t.regex(await historyAt(port), /before the edit/);
   t.notRegex(server.output, /sharedNode cannot|source map for .*node_modules\/halod/);
 
   server.kill('SIGINT');
@@ -177,7 +179,7 @@ async function deploy(t: ExecutionContext, app: FrameworkApp, framework: Framewo
   await eventually('the instance to have left, not failed', async () => (await statesAt(ports[0])).includes('left'));
   const texts = ['alice shouts hello', 'from the other instance', 'after the crash', 'after the deploy'];
   t.deepEqual(await page.locator('li').allTextContents(), texts);
-  t.regex(await historyOf(ports[0], 'news'), new RegExp(texts.join('.*')));
+  t.regex(await historyAt(ports[0]), new RegExp(texts.join('.*')));
   t.notRegex(successor.output + instances[1].output, /sharedNode cannot/);
   t.deepEqual(problems, []);
 }
@@ -204,8 +206,8 @@ function announce(port: number, text: string): Promise<void> {
   return eventually(`"${text}"`, async () => (await post(siteAt(port), '/news', { text })).body.channel === 'news');
 }
 
-async function historyOf(port: number, channel: string): Promise<string> {
-  return JSON.stringify((await call(siteAt(port), `/halod/v1/history/${channel}`)).body);
+async function historyAt(port: number): Promise<string> {
+  return JSON.stringify((await call(siteAt(port), '/halod/v1/history/news', { headers: AS_ALICE })).body);
 }
 
 async function statesAt(port: number): Promise<string[]> {

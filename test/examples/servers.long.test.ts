@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { TestSocket, until, within } from '../node/running.js';
+import { TestSocket, within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 
 /** Starts an example, and resolves with its URL, the first line that it prints. */
@@ -19,10 +19,16 @@ async function run(t: ExecutionContext, name: string, signal?: AbortSignal): Pro
 const post = (url: string, body: unknown): Promise<Response> =>
   fetch(url, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
 
+/** Resolves with the headers of her requests. Only the Express app has a login. */
+async function logInAlice(url: string): Promise<{ cookie: string }> {
+  const cookies = (await post(`${url}/login`, { user: 'alice' })).headers.getSetCookie();
+  return { cookie: cookies.map((each) => each.split(';')[0]).join('; ') };
+}
+
 for (const name of ['express', 'fastify', 'hono']) {
   test(`clients read what an app with ${name} publishes, on the app's own port`, async (t) => {
     const url = await run(t, name);
-    const socket = new TestSocket(t, `${url}/halod/v1/ws?channel=news`);
+    const socket = new TestSocket(t, `${url}/halod/v1/ws?channel=news`, [], { headers: await logInAlice(url) });
     await socket.waitFor('subscribed');
     const { copies } = (await (await post(`${url}/news`, { text: 'hi' })).json()) as { copies: number };
     t.is(copies, 1);
@@ -42,13 +48,8 @@ test('closing the Fastify app disconnects its clients cleanly', async (t) => {
 
 test('the session cookie of the Express app tells the node which user has logged in', async (t) => {
   const url = await run(t, 'express');
-  const login = await post(`${url}/login`, { user: 'alice' });
-  const cookie = login.headers
-    .getSetCookie()
-    .map((each) => each.split(';')[0])
-    .join('; ');
-  const socket = new TestSocket(t, `${url}/halod/v1/ws`, [], { headers: { cookie } });
-  await until(() => socket.ws.readyState === socket.ws.OPEN);
-  socket.ws.send(JSON.stringify({ type: 'publish', ref: 1, messages: [{ channel: '@alice', data: 1 }] }));
-  t.like(await socket.waitFor('message'), { channel: '@alice', user: 'alice' });
+  const socket = new TestSocket(t, `${url}/halod/v1/ws?channel=news`, [], { headers: await logInAlice(url) });
+  await socket.waitFor('subscribed');
+  socket.ws.send(JSON.stringify({ type: 'publish', ref: 1, messages: [{ channel: 'news', data: 1 }] }));
+  t.like(await socket.waitFor('message'), { channel: 'news', user: 'alice' });
 });

@@ -56,7 +56,7 @@ async function followTutorial(
 
   await step('2. Start a server with a login');
   const alice = await logIn(t, browser, FIRST_URL, 'alice');
-  t.is((await fetch(`${FIRST_URL}/halod/v1/history/room:kitchen`)).status, 403, 'a visitor must not read the room');
+  t.is((await fetch(`${FIRST_URL}/halod/v1/history/room:kitchen`)).status, 401, 'a visitor must not read the room');
   await runLoginTest(reader);
 
   await step('3. Send messages');

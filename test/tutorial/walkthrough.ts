@@ -9,7 +9,7 @@ import { environment } from '../package/packed.js';
 
 /** A block of code, and the file that it belongs to if the text before it ends with "`name`:". */
 const BLOCK = /(?:`([\w./]+)`:\n\n)?^```(\w+)\n(.*?)^```/gms;
-const STARTS_SERVER = /^npx (tsx|halod) /;
+const STARTS_SERVER = /^npx (tsx|halod) /m;
 /** Stands in the page for the process id that the first server has printed. */
 const EXAMPLE_PID = '12345';
 const env = { ...environment, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
@@ -40,7 +40,7 @@ export class Walkthrough {
 
   async follow(markdown: string): Promise<void> {
     for (const [, file, language, code = ''] of markdown.matchAll(BLOCK)) {
-      if (language === 'sh' && STARTS_SERVER.test(code)) await this.startServers(code.trim().split('\n'));
+      if (language === 'sh' && STARTS_SERVER.test(code)) await this.startServers(code.match(/^[^#\n].*/gm)!);
       else if (language === 'sh') await this.run(await this.#withRealPid(code));
       else if (language === 'text') assert.equal(await this.#servers[0]?.printed, await this.#withRealPid(code));
       else if (file === undefined) assert.fail(`the page names no file for this block:\n${code}`);

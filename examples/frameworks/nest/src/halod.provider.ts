@@ -1,4 +1,7 @@
 import { sharedNode } from 'halod';
-import { authenticate, onPublish } from './hooks.js';
+import { authenticate, authorize, onPublish } from './hooks.js';
 
-export const halodProvider = { provide: 'halod', useFactory: () => sharedNode({ env: true, authenticate, onPublish }) };
+export const halodProvider = {
+  provide: 'halod',
+  useFactory: () => sharedNode({ env: true, anonymous: false, authenticate, authorize, onPublish }),
+};

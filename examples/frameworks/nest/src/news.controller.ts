@@ -5,6 +5,7 @@ import type { Node } from 'halod';
 export class NewsController {
   constructor(@Inject('halod') private readonly halod: Node) {}
 
+  // Anyone may call this route. A real app checks its login here.
   @Post()
   publish(@Body() news: { text: string }) {
     return this.halod.publish('news', news);
