@@ -12,8 +12,10 @@ const ARGUMENTS = [
   '--disable-sync',
 ];
 
-export function launch(): Promise<Browser> {
-  return chromium.launch({ executablePath: CHROMIUM!, args: ARGUMENTS });
+/** Playwright turns off the back/forward cache, from which a real browser restores a page. */
+export function launch({ hasBackForwardCache = false } = {}): Promise<Browser> {
+  const ignoreDefaultArgs = hasBackForwardCache ? ['--disable-back-forward-cache'] : [];
+  return chromium.launch({ executablePath: CHROMIUM!, args: ARGUMENTS, ignoreDefaultArgs });
 }
 
 export const LAPTOP = { width: 1280, height: 800 };
