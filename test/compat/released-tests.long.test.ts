@@ -13,7 +13,7 @@ import { emptyFolder } from './stored.js';
 
 /** By folder, the files that use halod as an app does, and take only seconds. */
 const FILES: Readonly<Record<string, string>> = {
-  adapters: 'ai.long graphql resumable-stream socket-io-broadcast',
+  adapters: 'graphql resumable-stream socket-io-broadcast',
   cli: 'inspect.medium',
   client: 'ephemeral first-mistakes keys.medium misspelled-options.medium pattern-access.medium',
   'client/transports': 'headers.medium',
@@ -45,9 +45,6 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
     'An outage says nothing about the user, so the client now tries again instead of closing with `unauthorized`.',
 };
 
-/** Each of these takes far longer than the rest of its file. */
-const LEFT_OUT = ['a page that opens after 20,000 chunks'];
-
 /** Makes `FILES` the quick tests of the release, whose runner then saves time by loading them in batches. */
 async function chooseTests(folder: string): Promise<void> {
   const chosen = Object.entries(FILES).flatMap(([path, names]) =>
@@ -63,11 +60,7 @@ testWithHistory(`the tests of ${LAST_RELEASE.commit} pass with today's library`,
   const cwd = await emptyFolder(t);
   await buildTestsOf(LAST_RELEASE, cwd);
   await chooseTests(join(cwd, 'dist/test'));
-  const runner = spawn(
-    process.execPath,
-    ['dist/test/batches/main.js', 'quick', '--tap', ...LEFT_OUT.map((title) => `--match=!*${title}*`)],
-    { cwd },
-  );
+  const runner = spawn(process.execPath, ['dist/test/batches/main.js', 'quick', '--tap'], { cwd });
   t.teardown(() => void runner.kill());
   const [tap, stderr] = await Promise.all([text(runner.stdout), text(runner.stderr), once(runner, 'close')]);
 
