@@ -50,8 +50,8 @@ def test_a_released_program_works_with_the_wheel_and_gets_no_warning_for_its_ope
 
 
 def test_it_works_with_a_copy_of_the_released_client(last_release, check, tmp_path):
-    source = subprocess.check_output(["git", "show", f"{last_release}:examples/python/halod.py"], cwd=ROOT)
-    (tmp_path / "halod.py").write_bytes(source)
+    package = subprocess.check_output(["git", "archive", f"{last_release}:examples/python", "halod"], cwd=ROOT)
+    subprocess.run(["tar", "-xf", "-"], input=package, cwd=tmp_path, check=True)
     check(command=WITHOUT_PACKAGES, PYTHONPATH=tmp_path)
 
 
