@@ -17,7 +17,7 @@ import { ROUTING_FROM } from '../wire/peer/routing.js';
 import type { Question } from '../wire/peer/surveys.js';
 import { parsePlace } from '../wire/position/pattern-position.js';
 import type { RevocationRequest, Revocations } from './clients/access/revocations.js';
-import type { RevocationResult } from './clients/access/spread.js';
+import { isLogout, type RevocationResult } from './clients/access/spread.js';
 import type { Session } from './clients/session/session.js';
 import type { SessionRequest, SessionSink } from './clients/session/types.js';
 import type { SurveyReports, SurveyResult } from './clients/surveys.js';
@@ -376,7 +376,8 @@ export class Core {
    * @throws HalodError `overloaded`, or `unavailable` right after a stall
    */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
-    if (this.channels.lease.isStale(now, now))
+    // a late check of logins does no harm, whereas refusing it would leave an ended session connected
+    if (!isLogout(request) && this.channels.lease.isStale(now, now))
       throw new HalodError('unavailable', 'this node was stalled, so the request may be outdated; send it again');
     this.#runAppCall(now, () => this.#parts.revocationSpread.revoke(request, answer));
   }

@@ -6,6 +6,7 @@ import { type RevocationRequest, Revocations } from '../../../lib/core/clients/a
 import { REVOKE_TIMES, type RevocationResult } from '../../../lib/core/clients/access/spread.js';
 import type { Grants } from '../../../lib/core/delivery/grants.js';
 import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
+import { IF_LOGGED_OUT } from '../../../lib/wire/peer/revocations.js';
 import { TestCluster, type TestNode } from '../cluster.js';
 
 const DAY_MS = 86_400_000;
@@ -239,4 +240,14 @@ test('a revocation lasts for the longest token lifetime of any node, whichever n
     for (const node of [wrong, right]) t.like(node.all, [{ expiresAt: before + DAY_MS }]);
     t.is(wrong.digest, right.digest);
   }
+});
+
+test('right after a stall, a node refuses a disconnect, which may be outdated, but accepts a logout', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const node = cluster.nodes[0]!;
+  cluster.stall([node], 5_000);
+  t.throws(() => revoke(cluster, node, { kind: 'disconnect', subject: 'alice' }), { code: 'unavailable' });
+  revoke(cluster, node, { kind: 'disconnect', subject: 'alice', channel: IF_LOGGED_OUT });
+  cluster.runUntil(() => cluster.nodes.every(({ core }) => core.revocations.size === 1), 10_000);
 });

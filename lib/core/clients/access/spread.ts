@@ -43,7 +43,7 @@ export interface SpreadParts extends DeliveryParts {
 
 type Merged = Extract<RevocationMessage, { type: 'revocations-merged' }>;
 
-function isLogout({ channel }: Revocation): boolean {
+export function isLogout({ channel }: Pick<RevocationRequest, 'channel'>): boolean {
   return channel === IF_LOGGED_OUT;
 }
 
