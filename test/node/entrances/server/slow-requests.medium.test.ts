@@ -53,6 +53,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
     options,
     stats,
     authenticator,
+    authorizer,
     mistakes: new ClientMistakes(stats, () => {}),
     choices: { attachTo: (access: unknown) => access },
     origins: { check: () => {} },
