@@ -15,7 +15,7 @@ const worker = app.consume(
     const stream = await unusedStream(`answer:${user}:${id}`, attempt);
     if (stream === null) return;
     // opened before the page hears of it, so that the page learns of any failure from here on
-    const answer = app.writable(stream);
+    const answer = app.writable(stream, { as: user! });
     try {
       await app.publish(`replies:${user}`, { stream }, { key: id });
       await tokensOf(data.text)
