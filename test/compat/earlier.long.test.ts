@@ -69,7 +69,7 @@ testWithHistory('a node of an earlier release counts as missing in a logout, and
 
   t.deepEqual(await node.reauthenticate('ann'), { nodes: 1, missing: 1 });
 
-  t.is(old.core.revocations.digest, node.core.revocations.digest);
+  t.deepEqual(old.core.revocations.all, node.core.revocations.all);
   await node.publish('room', 1);
   await socket.waitFor('message');
 });
