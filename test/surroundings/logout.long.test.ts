@@ -11,7 +11,7 @@ import { type CreateNodeOptions, createNode, type Node, toRequest } from '../../
 import { launch, PAGE_TIMEOUT_MS } from '../console/chromium.js';
 import { evaluate, readBlocks } from '../docs/recipes.js';
 import { testsThatNeed } from '../needs.js';
-import { until, untilSettled, within } from '../node/running.js';
+import { until, untilSettled } from '../node/running.js';
 import { CHROMIUM } from '../programs.js';
 import { HAS_LOGINS, INSTALL_LOGINS, loadSessions } from './login-libraries.js';
 
@@ -111,14 +111,13 @@ testWithSites('a page whose session has expired reads until it reconnects', asyn
 });
 
 // Better Auth deletes such a session inside `authenticate`, for which `reauthenticate` may be waiting
-test('the hook for logouts does not wait for `reauthenticate` if the session has expired', async (t) => {
-  const node = { reauthenticate: () => new Promise(() => t.pass()) };
-  const after = await evaluate<(session: object) => unknown>(
-    blockWith('databaseHooks'),
-    { node },
-    'databaseHooks.session.delete.after',
-  );
-  await within(Promise.resolve(after({ userId: 'alice', expiresAt: new Date(0) })), 'the end of the hook');
+testWithSites("a logout also closes the user's page whose session has expired", async (t) => {
+  const [first, second] = await startSites(t);
+  const phone = await logIn(t, second, 'sign-up');
+  await database.query(`update session set "expiresAt" = now() - interval '1 minute'`);
+  const laptop = await logIn(t, first, 'sign-in');
+  t.is(await callBetterAuth(laptop, 'sign-out', {}), 200);
+  await untilListed(phone, 'states', 'unauthorized');
 });
 
 testWithSites('a page misses nothing after a reconnect during which the database was down', async (t) => {

@@ -3,6 +3,7 @@
  * app can be asked again. Times are this process's own, so a difference between the nodes' clocks does not matter.
  */
 import { IncomingMessage } from 'node:http';
+import { setImmediate } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
@@ -32,14 +33,18 @@ export class Logins {
   async onLogout(user: string, ofConnections: readonly LoginGrant[]): Promise<void> {
     this.#loggedOutAt.delete(user);
     remember(this.#loggedOutAt, user, performance.now(), LIMITS.revocationsMax);
-    await Promise.all([...(ofConnections as Login[]), ...this.#ofCalls].map((login) => login.confirm()));
+    const ofCalls = [...this.#ofCalls].filter((login) => login.user === user);
+    await Promise.all([...(ofConnections as Login[]), ...ofCalls].map((login) => login.confirm()));
   }
 
   /** Runs the handler of an HTTP call, whose login is confirmed if its user logs out meanwhile. */
   during(login: LoginGrant | undefined, handle: () => void | Promise<void>): void | Promise<void> {
     if (!(login instanceof Login)) return handle();
     this.#ofCalls.add(login);
-    return (login.confirm() ?? Promise.resolve()).then(handle).finally(() => this.#ofCalls.delete(login));
+    return login
+      .confirm()
+      .then(handle)
+      .finally(() => this.#ofCalls.delete(login));
   }
 }
 
@@ -50,48 +55,43 @@ export function headOf(request: RequestHead): RequestHead {
 }
 
 export class Login implements LoginGrant {
+  readonly user: string;
   readonly #logins: Logins;
-  readonly #user: string;
   readonly #head: RequestHead;
   /** When the app was last asked. Its answer says nothing about a later logout. */
   #askedAt: number;
-  #asking: Promise<void> | null = null;
   /** Invariant: once set, it stays. */
   #refusal: HalodError | null = null;
 
   constructor(logins: Logins, user: string, head: RequestHead, askedAt: number) {
     this.#logins = logins;
-    this.#user = user;
+    this.user = user;
     this.#head = head;
     this.#askedAt = askedAt;
   }
 
-  /** An outdated login that is not being confirmed is that of a client which was still connecting during the logout. */
+  /** A login stays outdated only if its client was still connecting during the logout. */
   get refusal(): HalodError | null {
-    if (this.#refusal !== null || this.#asking !== null || !this.#isOutdated) return this.#refusal;
+    if (this.#refusal !== null || !this.#isOutdated) return this.#refusal;
     return new HalodError('unavailable', 'the application has to be asked again; try again');
   }
 
   get #isOutdated(): boolean {
-    return this.#askedAt <= this.#logins.loggedOutAt(this.#user);
+    return this.#askedAt < this.#logins.loggedOutAt(this.user);
   }
 
-  /** Asks the app again if its last answer is outdated. The promise never rejects; `refusal` has the result. */
-  confirm(): Promise<void> | null {
-    if (this.#refusal === null && this.#isOutdated) this.#asking ??= this.#askUntilCurrent();
-    return this.#asking;
-  }
-
-  async #askUntilCurrent(): Promise<void> {
+  /**
+   * Asks the app again if the user has logged out since it was last asked. `refusal` then has the result. This never waits
+   * for an earlier question, because a login library that deletes an expired session may report a logout while it answers.
+   */
+  async confirm(): Promise<void> {
+    if (this.#refusal !== null || !this.#isOutdated) return;
+    this.#askedAt = performance.now();
     // the app may call the core, which may be running
-    await new Promise(setImmediate);
-    while (this.#refusal === null && this.#isOutdated) {
-      this.#askedAt = performance.now();
-      const answer = await this.#logins.askApp(requestWith(this.#head)).catch((error: HalodError) => error);
-      if (answer instanceof HalodError && answer.retry) this.#refusal = answer;
-      else if (answer !== this.#user) this.#refusal = new HalodError('unauthorized', 'the session has ended');
-    }
-    this.#asking = null;
+    await setImmediate();
+    const answer = await this.#logins.askApp(requestWith(this.#head)).catch((error: HalodError) => error);
+    if (answer instanceof HalodError && answer.retry) this.#refusal ??= answer;
+    else if (answer !== this.user) this.#refusal ??= new HalodError('unauthorized', 'the session has ended');
   }
 }
 

@@ -133,6 +133,19 @@ for (const hook of ['authenticate', 'subscriptions'])
     t.deepEqual(socket.of('connected'), []);
   });
 
+test('an app that reports an expired session as a logout while it is being asked does not wait for itself', async (t) => {
+  const app = appWithSessions();
+  const node = await startNode(t, app.options);
+  const phone = await openPage(t, node, 'websocket', 'phone');
+  const results: unknown[] = [];
+  app.beforeAnswer = async () => app.sessions.delete('phone') && results.push(await node.reauthenticate('alice'));
+
+  await node.reauthenticate('alice');
+
+  t.deepEqual(results, [{ nodes: 1, missing: 0 }]);
+  await until(() => phone.client.state.state === 'closed', 'the end of the page');
+});
+
 for (const path of ['/v1/history/room', '/v1/poll?channel=room&after=start', '/v1/history?match=room&after=start'])
   test(`${path} is refused if its session ends while it is being answered, and not if another does`, async (t) => {
     const app = appWithSessions();
