@@ -249,5 +249,5 @@ test('right after a stall, a node refuses a disconnect, which may be outdated, b
   cluster.stall([node], 5_000);
   t.throws(() => revoke(cluster, node, { kind: 'disconnect', subject: 'alice' }), { code: 'unavailable' });
   revoke(cluster, node, { kind: 'disconnect', subject: 'alice', channel: IF_LOGGED_OUT });
-  cluster.runUntil(() => cluster.nodes.every(({ core }) => core.revocations.size === 1), 10_000);
+  cluster.runUntil(() => cluster.nodes.every(({ core }) => core.revocations.all.length === 1), 10_000);
 });
