@@ -25,6 +25,7 @@ const ACTS: Readonly<Record<string, Act>> = {
   kick: ['POST /v1/kick', 'kick', { user, channel, for: '1m' }],
   revoke: ['POST /v1/revoke', 'revoke', { user }],
   refresh: ['POST /v1/refresh', 'refresh', { user }],
+  reauthenticate: ['POST /v1/reauthenticate', 'reauthenticate', { user }],
   forget: ['POST /v1/forget', 'forget', { nodes: [] }],
   drain: ['POST /v1/drain', 'drain', {}],
 };
