@@ -9,7 +9,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
 import type { LoginGrant } from '../../../core/host/ports.js';
 
-type RequestHead = Pick<IncomingMessage, 'socket' | 'method' | 'url' | 'httpVersion' | 'headers' | 'rawHeaders'> & {
+type RequestHead = Pick<IncomingMessage, 'socket' | 'method' | 'url' | 'httpVersion' | 'headers'> & {
   readonly originalUrl?: string | undefined;
 };
 
@@ -50,8 +50,8 @@ export class Logins {
 
 /** A copy, which leaves out the body and whatever middleware adds to the request. */
 export function headOf(request: RequestHead): RequestHead {
-  const { socket, method, url, originalUrl, httpVersion, headers, rawHeaders } = request;
-  return { socket, method, url, originalUrl, httpVersion, headers, rawHeaders };
+  const { socket, method, url, originalUrl, httpVersion, headers } = request;
+  return { socket, method, url, originalUrl, httpVersion, headers };
 }
 
 export class Login implements LoginGrant {
@@ -99,6 +99,7 @@ export class Login implements LoginGrant {
 function requestWith({ socket, ...head }: RequestHead): IncomingMessage {
   const [httpVersionMajor, httpVersionMinor] = head.httpVersion.split('.').map(Number);
   const request = Object.assign(new IncomingMessage(socket), head, { httpVersionMajor, httpVersionMinor });
+  request.rawHeaders = Object.entries(head.headers).flatMap(([name, value]) => [name, String(value)]);
   request.complete = true;
   request.push(null);
   return request;
