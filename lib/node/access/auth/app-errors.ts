@@ -1,27 +1,41 @@
 /** Tells apart the errors that an app's callbacks throw: refusals, requests to retry, outages and bugs. */
 
-type Field = 'retry' | 'name' | 'message' | 'code' | 'errorCode' | 'status' | 'statusCode' | 'cause' | 'errors';
-type Thrown = Readonly<Partial<Record<Field, unknown>>> | null | undefined;
+type Thrown = Readonly<Record<string, unknown>> | null | undefined;
 
+/**
+ * A database's driver never refuses a user on purpose, so all of its errors count. Those of an ORM, such as "not found",
+ * may be meant as refusals, so only the ones about connections do.
+ */
 const OUTAGE_CODES: readonly RegExp[] = [
   /^E(?:CONN(?:REFUSED|RESET|ABORTED)|(?:HOST|NET)(?:UNREACH|DOWN)|TIMEDOUT|PIPE|NOTFOUND|AI_AGAIN)$/,
   // fetch
   /^UND_ERR_(?:SOCKET|\w+_TIMEOUT)$/,
-  // PostgreSQL's classes: connection exception, insufficient resources, and operator intervention such as a shutdown
+  // PostgreSQL: the connection, its resources, and a shutdown
   /^(?:08|53|57)[\dP]\d\d$/,
   // postgres.js, mysql2 and SQLite
-  /^(?:CONNECT_TIMEOUT|CONNECTION_(?:CLOSED|ENDED|DESTROYED))$/,
-  /^(?:PROTOCOL_CONNECTION_LOST|ER_SERVER_SHUTDOWN|ER_CON_COUNT_ERROR|SQLITE_BUSY)$/,
-  // Prisma: not reachable, timeouts, connection closed, pool exhausted
-  /^P(?:1001|1002|1008|1017|2024|2037)$/,
+  /^(?:CONNECT_TIMEOUT$|CONNECTION_(?:CLOSED|ENDED|DESTROYED)$|PROTOCOL_CONNECTION_LOST$|ER_(?!SIGNAL)|SQLITE_)/,
+  // Prisma: the database server, and an exhausted pool
+  /^P(?:1\d{3}|2024|2037)$/,
 ];
-/** Errors of MongoDB, Prisma, Sequelize, Knex and the clients of Redis, and that of `AbortSignal.timeout`. */
-const OUTAGE_NAME =
-  /^(?:Mongo(?:ose)?(?:Network|ServerSelection|PoolCleared)|PrismaClientInitialization|SequelizeConnection|(?:Knex|Connection)?Timeout|MaxRetriesPerRequest|ClientOffline|SocketClosedUnexpectedly)\w*Error$/;
-/** `pg` and `ioredis` report these with a plain `Error`. */
-const OUTAGE_MESSAGE =
-  /^(?:Connection terminated|timeout exceeded when trying to connect|Query read timeout|Client has encountered a connection error|Connection is closed\.|Command timed out)/;
-/** Query builders wrap the error of their driver, and login libraries wrap that again. */
+/** The errors of PostgreSQL that may be refusals: invalid data, such as a forged id, and those that a procedure raises. */
+const REFUSING_SQLSTATES: readonly RegExp[] = [/^22/, /^P0/];
+const OUTAGE_NAMES: readonly RegExp[] = [
+  /^Mongo(?!ose)\w*Error$/,
+  /^(?:MongooseServerSelection|PrismaClientInitialization|SequelizeConnection\w*|KnexTimeout)Error$/,
+  // the clients of Redis
+  /^(?:Reply|Simple|MaxRetriesPerRequest|Client(?:Offline|Closed)|SocketClosedUnexpectedly|(?:Connection|Socket)Timeout)Error$/,
+  // `AbortSignal.timeout`
+  /^TimeoutError$/,
+];
+/** For errors without a code, or whose class a bundler has renamed. */
+const OUTAGE_MESSAGES: readonly RegExp[] = [
+  // pg; Knex puts the query first
+  /(?:^| - )(?:Connection terminated|timeout exceeded when trying to connect|Query read timeout|Client has encountered a connection error)/,
+  // Redis and its clients
+  /^(?:LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|MISCONF) /,
+  /^(?:Connection is closed\.|Command timed out|Stream isn't writeable|Socket closed unexpectedly|The client is offline)/,
+];
+/** ORMs wrap the error of their driver, and login libraries wrap that again. */
 const CAUSES_MAX = 5;
 
 export const RETRY_ADVICE = 'if the failure is temporary, throw an error with `retry: true`';
@@ -35,23 +49,25 @@ export function isOutage(error: unknown): boolean {
   const { retry, status, statusCode } = (error as Thrown) ?? {};
   if (typeof retry === 'boolean') return retry;
   const httpStatus = [statusCode, status].find((each) => typeof each === 'number');
-  return httpStatus === undefined ? isConnectionError(error) : httpStatus >= 500;
+  return httpStatus === undefined ? isOfService(error) : httpStatus >= 500;
 }
 
-function isConnectionError(error: unknown, depth = 0): boolean {
+function isOfService(error: unknown, depth = 0): boolean {
   if (!error || depth > CAUSES_MAX) return false;
-  const { name, message, code, errorCode, cause, errors } = error as NonNullable<Thrown>;
-  if (OUTAGE_CODES.some((codes) => matches(codes, code) || matches(codes, errorCode))) return true;
-  if (matches(OUTAGE_MESSAGE, message) || [name, error.constructor?.name].some((each) => matches(OUTAGE_NAME, each)))
-    return true;
-  return [cause, Array.isArray(errors) && errors[0]].some((inner) => isConnectionError(inner, depth + 1));
+  const { name, message, code, errorCode, severity, routine, cause, original, errors } = error as NonNullable<Thrown>;
+  const isOfPostgres = severity !== undefined && routine !== undefined;
+  if (isOfPostgres) return !matches(REFUSING_SQLSTATES, code);
+  if (matches(OUTAGE_CODES, code, errorCode) || matches(OUTAGE_MESSAGES, message)) return true;
+  if (matches(OUTAGE_NAMES, name, error.constructor?.name)) return true;
+  // Sequelize calls the cause `original`, and an `AggregateError` has one for each address
+  return isOfService(cause ?? original ?? (Array.isArray(errors) && errors[0]), depth + 1);
 }
 
-function matches(pattern: RegExp, value: unknown): boolean {
-  return typeof value === 'string' && pattern.test(value);
+function matches(patterns: readonly RegExp[], ...values: unknown[]): boolean {
+  return values.some((value) => typeof value === 'string' && patterns.some((pattern) => pattern.test(value)));
 }
 
 /** Whether the error looks like a bug or an outage instead of a deliberate refusal. */
 export function isAccident(error: unknown): boolean {
-  return [TypeError, ReferenceError, SyntaxError].some((type) => error instanceof type) || isConnectionError(error);
+  return [TypeError, ReferenceError, SyntaxError].some((type) => error instanceof type) || isOfService(error);
 }

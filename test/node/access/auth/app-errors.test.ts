@@ -37,6 +37,16 @@ test('redis reports an outage if the server closes its connections', async (t) =
   t.true(isOutage(await errorOf(client.on('error', () => undefined).connect())));
 });
 
+for (const reply of ['LOADING Redis is loading the dataset in memory', 'READONLY You cannot write', 'OOM not allowed'])
+  test(`redis reports an outage if the server answers ${reply.split(' ')[0]}`, async (t) => {
+    const answerEach = (socket: Socket) =>
+      socket.on('data', (data) => socket.write(String(data).includes('GET') ? `-${reply}\r\n` : '+OK\r\n'));
+    const socket = { host: '127.0.0.1', port: await brokenServer(t, answerEach) };
+    const client = await createClient({ socket, RESP: 2, disableClientInfo: true }).connect();
+    t.teardown(() => client.destroy());
+    t.true(isOutage(await errorOf(client.get('session'))));
+  });
+
 test('a status of 500 or more, and the codes of a database that is going away, are outages', (t) => {
   const refused = errorWith({ code: 'ECONNREFUSED' });
   for (const error of [
@@ -44,6 +54,9 @@ test('a status of 500 or more, and the codes of a database that is going away, a
     errorWith({ status: 503 }),
     ...['57P01', '57P03', '53300', '08006', 'P1001', 'PROTOCOL_CONNECTION_LOST'].map((code) => errorWith({ code })),
     errorWith({ name: 'MongoServerSelectionError' }),
+    errorWith({ severity: 'FATAL', routine: 'auth_failed', code: '28P01' }),
+    errorWith({ name: 'SequelizeDatabaseError', original: errorWith({ code: '57P01' }) }),
+    new Error('select * from sessions - Connection terminated unexpectedly'),
     new AggregateError([refused, refused]),
   ])
     t.true(isOutage(error), JSON.stringify(error));
@@ -58,6 +71,8 @@ test('what an app throws on purpose is a refusal, and so is a bug', (t) => {
     new TypeError('Cannot read properties of undefined'),
     errorWith({ code: 'ERR_JWT_EXPIRED' }),
     errorWith({ code: 'P2025' }),
+    errorWith({ code: '40001' }),
+    errorWith({ severity: 'ERROR', routine: 'string_to_uuid', code: '22P02' }),
     errorWith({ statusCode: 401, cause }),
     errorWith({ retry: false, status: 500, cause }),
     new Response(null, { status: 403 }),
