@@ -13,6 +13,8 @@ type RequestHead = Pick<IncomingMessage, 'socket' | 'method' | 'url' | 'httpVers
   readonly originalUrl?: string | undefined;
 };
 
+const QUESTIONS_MAX = 10;
+
 export class Logins {
   /** Resolves with the user of the request. @throws HalodError */
   readonly askApp: (request: IncomingMessage) => Promise<string>;
@@ -85,7 +87,11 @@ export class Login implements LoginGrant {
    * for an earlier question, because a login library that deletes an expired session may report a logout while it answers.
    */
   async confirm(): Promise<void> {
-    if (this.#refusal !== null || !this.#isOutdated) return;
+    // further logouts may come meanwhile, as when a user ends all other sessions
+    for (let asked = 0; asked < QUESTIONS_MAX && this.#refusal === null && this.#isOutdated; asked++) await this.#ask();
+  }
+
+  async #ask(): Promise<void> {
     this.#askedAt = performance.now();
     // the app may call the core, which may be running
     await setImmediate();
