@@ -167,6 +167,9 @@ function checkEnvironment(environment: Environment): void {
     if (name.startsWith(UTF_16_MARK))
       throw new OptionError('env', 'the env file is in UTF-16, of which Node reads no variable; save it as UTF-8');
     if (!name.startsWith('HALOD_') || known.includes(name) || isFromKubernetes(name, value)) continue;
+    // Node 20 makes a name of a line without `=`, which may hold a secret
+    const [before, after] = name.split(/[\s:]/);
+    if (after !== undefined) throw new OptionError(before!, `${before}: write ${before}=… in the env file`);
     throw new OptionError(name, `unknown option ${name} in the environment${suggestion(name, known)}`);
   }
 }

@@ -47,6 +47,12 @@ test('a variable in a comment after a byte order mark stays a comment', async (t
   t.deepEqual((await addEnvironment({}, await environmentOf(t, '\ufeff# HALOD_INSECURE=true\n'))).given, {});
 });
 
+test('a line with a colon in place of = is refused without showing its secret', async (t) => {
+  await t.throwsAsync(addEnvironment({}, { [`HALOD_TOKEN_SECRET: ${SECRET}\nPORT`]: '1' }), {
+    message: 'HALOD_TOKEN_SECRET: write HALOD_TOKEN_SECRET=… in the env file',
+  });
+});
+
 test('an env file in UTF-16 is refused', async (t) => {
   const environment = await environmentOf(t, Buffer.from(`\ufeff${LINE}\r\n`, 'utf16le'));
   await t.throwsAsync(addEnvironment({}, environment), { message: /UTF-16.*save it as UTF-8/ });
