@@ -9,7 +9,7 @@ import { lostSettings } from '../config/lost-settings.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { addEnvironment } from '../config/resolve.js';
 import { Core } from '../core/core.js';
-import { openDoors } from './access/open-doors.js';
+import { openDoors, PROTECTING_HOOKS } from './access/open-doors.js';
 import {
   type AppServer,
   checkPath,
@@ -120,9 +120,7 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
   // anyone may reach the app's server, so if the node cannot check who a client is, all clients are anonymous
   const canIdentify = !isMounted || complete.insecure || usesTokens(complete) || complete.authUrl !== '';
   const identify = authenticate || (canIdentify ? undefined : () => null);
-  checkOnPublish(onPublish, complete);
-  if (subscriptions && typeof subscriptions !== 'function')
-    throw new OptionError('subscriptions', 'subscriptions: must be a function');
+  checkHooks(options, complete);
   const embedding = {
     path,
     ...(server && { server }),
@@ -192,10 +190,13 @@ function accessWarningsOf(options: CreateNodeOptions, given: GivenOptions, compl
   return [...lostSettings(given, sources), ...openDoors(complete, options)];
 }
 
-function checkOnPublish(onPublish: unknown, { publishUrl }: NodeOptions): void {
-  if (!onPublish) return;
-  if (typeof onPublish !== 'function') throw new OptionError('onPublish', 'onPublish: must be a function');
-  if (publishUrl !== '')
+function checkHooks(hooks: CreateNodeOptions, { publishUrl }: NodeOptions): void {
+  for (const name of [...PROTECTING_HOOKS, 'subscriptions'] as const) {
+    const advice = name === 'use' ? '; for several, pass express.Router().use(first, second)' : '';
+    if (hooks[name] && typeof hooks[name] !== 'function')
+      throw new OptionError(name, `${name}: must be a function${advice}`);
+  }
+  if (hooks.onPublish && publishUrl !== '')
     throw new OptionError('publishUrl', 'publishUrl: cannot be set together with onPublish; use one of them');
 }
 

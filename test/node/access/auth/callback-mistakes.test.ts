@@ -40,6 +40,11 @@ for (const [what, options, code, warning] of [
   });
 }
 
+test('a hook that is not a function stops the start', async (t) => {
+  for (const name of ['use', 'authenticate', 'authorize'])
+    await t.throwsAsync(createNode({ port: 0, [name]: [() => undefined] }), { message: /must be a function/ });
+});
+
 for (const result of [false, null, 1]) {
   test(`${result} from onPublish is stored, with a warning if it replaces another type`, async (t) => {
     const { node, client, warnings } = await startApp(t, {
