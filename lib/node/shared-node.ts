@@ -55,7 +55,20 @@ export async function sharedNode({ path = DEFAULT_PATH, ...options }: SharedNode
     if (nodes.get(path)?.options === reloadable) nodes.delete(path);
   });
   nodes.set(path, { node, options: reloadable });
+  warnOfNodeWithoutOptions(nodes);
   return node;
+}
+
+/** An app that has set `path` may call `sharedNode()` elsewhere to get its node, and so start a second one that is open. */
+function warnOfNodeWithoutOptions(nodes: ReadonlyMap<string, Shared>): void {
+  const atDefault = nodes.get(DEFAULT_PATH);
+  if (atDefault === undefined || nodes.size === 1 || hasOptions(atDefault) || isBuild()) return;
+  const text = `sharedNode() without options has started a node of its own at ${DEFAULT_PATH}, which anyone can read; pass the \`path\` of your other node, or \`anonymous: true\` if you want both`;
+  atDefault.node.then((node) => warn(node, text)).catch(() => undefined);
+}
+
+function hasOptions({ options }: Shared): boolean {
+  return Object.keys(options.forNode).length > 0;
 }
 
 async function reuse(shared: Shared, options: SharedNodeOptions): Promise<Node> {
@@ -66,14 +79,13 @@ async function reuse(shared: Shared, options: SharedNodeOptions): Promise<Node> 
   const changed = shared.options.needingRestart(options).map((name) => `\`${name}\``);
   if (changed.length === 0) return node;
   const problem = `sharedNode cannot apply the change of ${changed.join(', ')} to its running node`;
-  const first = shared.options.forNode;
-  if (isBuild() || !(await addsProtection(options, first))) {
+  if (isBuild() || !(await addsProtection(options, shared.options.forNode))) {
     warn(node, `${problem}; restart the process`);
     return node;
   }
   node.refuseClients();
   const effect = `${problem}, which therefore refuses all clients`;
-  if (Object.keys(first).length === 0)
+  if (!hasOptions(shared))
     throw new OptionError('path', `${effect}; an earlier call had no options, so import the node from one module`);
   warn(node, `${effect}; restart the process, and give every call the same options`);
   return node;

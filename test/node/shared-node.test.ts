@@ -129,6 +129,17 @@ test.serial('after a call without options, a call with a login fails, and the no
   t.is((await call(app, '/v1/history/room')).status, 503);
 });
 
+test.serial('a call without options warns if it starts an open node beside one with a path', async (t) => {
+  await listen(t);
+  await share(t, { path: '/app/halod', anonymous: false });
+  const warnings: string[] = [];
+  const onWarning = ({ message }: Error) => warnings.push(message);
+  process.on('warning', onWarning);
+  t.teardown(() => void process.off('warning', onWarning));
+  await share(t);
+  await t.notThrowsAsync(until(() => /without options.*which anyone can read/.test(warnings.join()), 'the warning'));
+});
+
 for (const [what, added, status] of [
   ['authorize', { authorize: () => false }, 503],
   ['anonymous: false', { anonymous: false }, 503],
