@@ -97,6 +97,19 @@ testWithSites(
   },
 );
 
+testWithSites('a logout closes its page also if the sessions are in a secondary storage', async (t) => {
+  const values = new Map<string, string>();
+  const secondaryStorage = {
+    get: (key: string) => values.get(key) ?? null,
+    set: (key: string, value: string) => void values.set(key, value),
+    delete: (key: string) => void values.delete(key),
+  };
+  const [first] = await startSites(t, { secondaryStorage });
+  const page = await logIn(t, first, 'sign-up');
+  t.is(await callBetterAuth(page, 'sign-out', {}), 200);
+  await untilListed(page, 'states', 'unauthorized');
+});
+
 testWithSites('a page whose session has expired reads until it reconnects', async (t) => {
   const [first, second] = await startSites(t);
   const page = await logIn(t, first, 'sign-up');
@@ -137,15 +150,15 @@ testWithSites('a page misses nothing after a reconnect during which the database
   t.deepEqual(await listed(page, 'messages'), ['before', 'during', 'after']);
 });
 
-async function startSites(t: ExecutionContext): Promise<[Site, Site]> {
+async function startSites(t: ExecutionContext, authOptions = {}): Promise<[Site, Site]> {
   await database.query('delete from "user"');
-  const first = await startSite(t, []);
-  const second = await startSite(t, [first.node.url]);
+  const first = await startSite(t, [], authOptions);
+  const second = await startSite(t, [first.node.url], authOptions);
   await untilSettled([first.node, second.node]);
   return [first, second];
 }
 
-async function startSite(t: ExecutionContext, seeds: readonly string[]): Promise<Site> {
+async function startSite(t: ExecutionContext, seeds: readonly string[], authOptions: object): Promise<Site> {
   const { createBetterAuth, toNodeHandler } = await loadSessions();
   const server = createServer((request, response) => {
     if (request.url!.startsWith('/api/auth/')) void toNodeHandler(auth)(request, response);
@@ -154,9 +167,10 @@ async function startSite(t: ExecutionContext, seeds: readonly string[]): Promise
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const lateNode = { reauthenticate: (user: string) => node.reauthenticate(user) };
-  const databaseHooks = await evaluate(blockWith('databaseHooks'), { node: lateNode }, 'databaseHooks');
+  const printed = await evaluate<{ session: object }>(blockWith('databaseHooks'), { node: lateNode }, 'options');
   // with its cookie cache, Better Auth accepts the cookies of an ended session unless the recipe prevents that
-  const auth = createBetterAuth({ baseURL: url, database, databaseHooks, session: { cookieCache: { enabled: true } } });
+  const session = { ...printed.session, cookieCache: { enabled: true } };
+  const auth = createBetterAuth({ baseURL: url, database, ...printed, session, ...authOptions });
 
   const socketsOfPages = new Set<Duplex>();
   const join = (options: CreateNodeOptions): Promise<Node> =>
