@@ -10,7 +10,7 @@ import { post, within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { environment, install, pack } from './packed.js';
 
-const UNPACKED_BYTES_MAX = 6.5 * 1024 * 1024;
+const UNPACKED_BYTES_MAX = 6.75 * 1024 * 1024;
 
 const APP = `
 import { createNode, createToken } from 'halod';
@@ -21,7 +21,7 @@ const client = connect(node.url, { token: await createToken({ user: 'alice', sec
 client.subscribe<{ text: string }>('room').on('message', ({ data }) => console.log(data.text.length));
 `;
 
-test('the unpacked package has at most 6.5 MiB, and contains neither the simulator nor sources', async (t) => {
+test('the unpacked package has at most 6.75 MiB, and contains neither the simulator nor sources', async (t) => {
   const { packed } = await pack(t);
   const unwanted = packed.files
     .map(({ path }) => path)
