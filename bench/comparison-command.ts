@@ -63,7 +63,6 @@ const command = benchmark('bench', 'Measures halod and other systems on the same
   .option('--runs <N>', 'runs of each workload with each system; 0 only reports the stored results', wholeNumber(0), 3)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 6)
   .option('--users <N>', 'users of unicast and latency', wholeNumber(1), 1_000)
-  .option('--storm-users <N>', 'users of the node that storm kills', wholeNumber(1), 20_000)
   .option('--warm-up <N>', 'seconds of warm-up in capacity, for each server that runs on Node.js', wholeNumber(0), 4)
   .option(
     '--history <N>',

@@ -11,7 +11,6 @@ import { cold } from './workloads/cold.js';
 import { fanout } from './workloads/fanout.js';
 import { idle } from './workloads/idle.js';
 import { requests } from './workloads/requests.js';
-import { storm } from './workloads/storm.js';
 import { unicast } from './workloads/unicast.js';
 import type { Workload } from './workloads/workload.js';
 
@@ -29,7 +28,6 @@ interface Row {
 const UNICAST = { title: 'Deliveries/s', workload: unicast, key: 'perSecond' };
 const PRODUCTION = { own: halodProduction, other: centrifugoProduction };
 const EMBEDDED = { ...UNICAST, own: halodEmbedded, other: halod };
-const STORM = { ...PRODUCTION, workload: storm };
 const QUIET = { workload: cold, other: centrifugoHistory };
 const FIRST = { workload: fanout, variant: 2, other: centrifugoHistory };
 
@@ -41,13 +39,6 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   connections: [
     { title: 'New connections/s', workload: idle, key: 'connectsPerSecond', other: centrifugo },
     { title: 'kB per idle connection', workload: idle, key: 'kBEach', other: centrifugo },
-  ],
-  storm: [
-    { ...STORM, title: 'Seconds until all users receive again', key: 'allServedS' },
-    { ...STORM, title: 'All servers’ CPU ms in that time, per user', key: 'serverMsEach' },
-    { ...STORM, title: 'Other users: p99 ms before the kill', key: 'calmP99Ms' },
-    { ...STORM, title: 'Other users: p50 ms during the storm', key: 'p50Ms' },
-    { ...STORM, title: 'Other users: p99 ms during the storm', key: 'p99Ms' },
   ],
   throughput: [
     { ...UNICAST, other: centrifugoHistory },

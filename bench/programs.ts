@@ -17,6 +17,7 @@ export const PROGRAMS = {
   restart: 'the start of a node with a full history',
   sockets: 'the throughput of a socket',
   sources: 'the rate and delay of each source',
+  storm: 'how real clients return after a node has died or after a deploy, beside Centrifugo',
   table: 'the slot table, beside other algorithms',
   traffic: 'frames, bytes and function calls per message',
   types: 'the time that typed channels add to a type check',

@@ -6,9 +6,6 @@ const ROOT = '/sys/fs/cgroup';
 /** Linux enforces a quota at its ticks, which are often 4 ms apart. So a tenth of a core needs a period of this length. */
 const PERIOD_MICROS = 40_000;
 
-/** The least that Linux allows. A process that overruns it until the next tick pays for that in the following periods. */
-const QUOTA_MICROS_MIN = 1_000;
-
 const isVersion2 = (): boolean => existsSync(join(ROOT, 'cgroup.controllers'));
 
 /** The directory of this process's group in the CPU controller. */
@@ -31,21 +28,17 @@ export function whyNoQuotas(): string | undefined {
   }
 }
 
-/**
- * Gives each process, with all its threads, `share` of a core while `action` runs. With `isForLatency`, the share comes in the
- * smallest portions, and other processes give way to it.
- */
+/** Gives each process, with all its threads, `share` of a core while `action` runs. With `hasPriority`, other processes give way. */
 export async function withQuotas<T>(
   pids: readonly number[],
   share: number,
   action: () => Promise<T>,
-  { isForLatency = false } = {},
+  { hasPriority = false } = {},
 ): Promise<T> {
-  const period = isForLatency ? Math.ceil(QUOTA_MICROS_MIN / share) : PERIOD_MICROS;
-  const quota = Math.round(period * share);
+  const quota = Math.round(PERIOD_MICROS * share);
   const limits = isVersion2()
-    ? { 'cpu.max': `${quota} ${period}`, ...(isForLatency && { 'cpu.weight': 10_000 }) }
-    : { 'cpu.cfs_period_us': period, 'cpu.cfs_quota_us': quota, ...(isForLatency && { 'cpu.shares': 102_400 }) };
+    ? { 'cpu.max': `${quota} ${PERIOD_MICROS}`, ...(hasPriority && { 'cpu.weight': 10_000 }) }
+    : { 'cpu.cfs_period_us': PERIOD_MICROS, 'cpu.cfs_quota_us': quota, ...(hasPriority && { 'cpu.shares': 102_400 }) };
   const groups: string[] = [];
   const release = () => groups.forEach(removeGroup);
   // after Ctrl-C, this must run before the hook that kills the servers, because a dying process cannot leave its group

@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { describeExit, type RunningProcess, startProcess } from '../../lib/cli/start/processes.js';
+import { describeExit, killChildren, type RunningProcess, startProcess } from '../../lib/cli/start/processes.js';
 import { descendants } from './proc.js';
 
 /** Below the range that the kernel uses for outgoing connections, so that it does not take our ports. */
@@ -76,6 +76,17 @@ export function serverEnvironment(): Record<string, string> {
   return { NODE_ENV: 'production', NODE_OPTIONS: process.env['BENCH_NODE_OPTIONS'] ?? '', PATH: path };
 }
 
+const started = new Set<RunningProcess>();
+// This runs before the hook that kills only the servers themselves, which would leave nginx's workers running.
+process.prependOnceListener('exit', () => started.forEach(killTree));
+
+/** Kills all servers and nodes that this process has started. */
+export async function killServers(): Promise<void> {
+  started.forEach(killTree);
+  killChildren();
+  await Promise.all([...started].map(({ exited }) => exited));
+}
+
 /** Resolves when the server accepts connections at this port. */
 export async function startServer(command: readonly string[], port: number): Promise<RunningProcess> {
   const log: string[] = [];
@@ -83,6 +94,8 @@ export async function startServer(command: readonly string[], port: number): Pro
     if (log.push(line) > LOG_LINES_KEPT) log.shift();
   };
   const server = startProcess(command, { environment: serverEnvironment(), onLine, onLog: onLine });
+  started.add(server);
+  void server.exited.then(() => started.delete(server));
   const deadline = performance.now() + SERVER_START_TIMEOUT_MS;
   while (!(await acceptsConnections(port))) {
     if (server.running() && performance.now() < deadline) continue;

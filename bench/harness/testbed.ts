@@ -23,8 +23,6 @@ export interface TestbedSetup extends ClusterLayout, Pick<PublisherSetup, 'apps'
   readonly channels?: number;
   readonly payloadBytes: number;
   readonly wantsAcks?: boolean;
-  /** This many of the first readers run in a process of their own, where the work of the others does not delay them. */
-  readonly bystanders?: number;
   /** Environment variables for the servers. */
   readonly environment?: Readonly<Record<string, string>>;
   /** Options of Node.js itself, for servers that run on it. */
@@ -51,11 +49,7 @@ interface Mark {
   readonly machineMs: number;
 }
 
-type Generator = readonly [
-  publisher: RemoteProcess<LoadPublisher>,
-  readers: RemoteProcess<Readers>,
-  ...bystanders: RemoteProcess<Readers>[],
-];
+type Generator = readonly [publisher: RemoteProcess<LoadPublisher>, readers: RemoteProcess<Readers>];
 
 const CONNECT_TIMEOUT = { baseMs: 30_000, perReaderMs: 10 } as const;
 const CONNECT_AT_ONCE = 50;
@@ -76,9 +70,7 @@ async function withEnvironment<T>(variables: Readonly<Record<string, string>>, s
 async function startGenerator(setup: PublisherSetup & TestbedSetup): Promise<Generator> {
   const starting = startRemote<LoadPublisher>(new URL('./publisher.js', import.meta.url), setup);
   const publisher = await connectedWithin(CONNECT_TIMEOUT.baseMs, 'the publisher', starting);
-  const start = (readers: number) =>
-    startRemote<Readers>(new URL('./readers.js', import.meta.url), { ...setup, readers });
-  return [publisher, await start(setup.readers), ...(setup.bystanders ? [await start(setup.bystanders)] : [])];
+  return [publisher, await startRemote<Readers>(new URL('./readers.js', import.meta.url), setup)];
 }
 
 function connectedWithin<T>(timeoutMs: number, who: string, connecting: Promise<T>): Promise<T> {
@@ -138,10 +130,6 @@ export class Testbed {
 
   get readers(): Remote<Readers> {
     return this.#processes[1].object;
-  }
-
-  get bystanders(): Remote<Readers> {
-    return this.#processes[2]!.object;
   }
 
   get serverPids(): number[] {
@@ -238,22 +226,11 @@ export class Testbed {
     removeDirectory(this.#directory);
   }
 
-  /** Waits for the messages in flight, and returns the results of all readers, bystanders included. */
+  /** Waits for the messages in flight, and returns the results of all readers. */
   async #received(sentPerChannel: Int32Array, silenceMaxMs: number) {
-    const { readers, channels = readers, bystanders = 0 } = this.#setup;
-    const resultsOf = async (group: Remote<Readers>, sent: Int32Array) => {
-      if (readers > 0) await group.awaitDelivered((sum([...sent]) * readers) / channels, silenceMaxMs);
-      return group.results();
-    };
-    const results = await resultsOf(this.readers, sentPerChannel.subarray(bystanders));
-    if (bystanders === 0) return results;
-    const { faults, progress, problems } = await resultsOf(this.bystanders, sentPerChannel.subarray(0, bystanders));
-    for (const name of Object.keys(faults) as (keyof Faults)[]) faults[name] += results.faults[name];
-    return {
-      faults,
-      progress: [...progress, ...results.progress.slice(bystanders)],
-      problems: [...problems, ...results.problems],
-    };
+    const { readers, channels = readers } = this.#setup;
+    if (readers > 0) await this.readers.awaitDelivered((sum([...sentPerChannel]) * readers) / channels, silenceMaxMs);
+    return this.readers.results();
   }
 
   get #servers(): readonly RunningProcess[] {

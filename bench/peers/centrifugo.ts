@@ -19,7 +19,7 @@ export function centrifugoVersion(): Versions {
   const install = `GOBIN=$PWD/bench/peers/bin go install ${MODULE}@v6.9.1`;
   const reported = versionOf('centrifugo', [centrifugoBinary(), 'version'], /v([\d.]+)/, install);
   // A binary built by `go install` reports no real version, but contains that of the module from which it was built.
-  const buildInfo = outputOf(['go', 'version', '-m', centrifugoBinary()]);
+  const buildInfo = outputOf(['go', 'version', '-m', outputOf(['which', centrifugoBinary()])]);
   const moduleVersion = new RegExp(`\\smod\\s+${MODULE}\\s+v(\\S+)`).exec(buildInfo)?.[1];
   return { ...reported, ...(moduleVersion === undefined ? {} : { centrifugo: moduleVersion }) };
 }
@@ -108,6 +108,6 @@ export const centrifugoProduction = systemOf(
     configuration:
       'as Centrifugo with history, with 1,000 messages kept per channel, GOGC=400, TLS, HS256 tokens and an API key; 3 nodes: one Redis without TLS or a replica, with an append-only file (fsync once a second)',
     wire: 'centrifugo-history',
-    workloads: ['unicast', 'latency', 'idle', 'storm'],
+    workloads: ['unicast', 'latency', 'idle'],
   },
 );

@@ -13,19 +13,28 @@ import { type StartedCluster, scriptCommand } from './system.js';
 import { appHeaders, type Endpoint } from './wires/wire.js';
 
 const START_TIMEOUT_MS = 60_000;
+const SECRETS = ['--api-key', API_KEY, '--token-secret', TOKEN_SECRET, '--cluster-secret', CLUSTER_SECRET];
 
 export interface HalodSetup {
   readonly options?: readonly string[];
   readonly onDisk?: boolean;
   /** With TLS, tokens, an API key and a cluster secret. */
   readonly isSecure?: boolean;
+  /** With tokens, an API key and a cluster secret, even without TLS. */
+  readonly hasSecrets?: boolean;
   /** The folder of another build of halod. @throws if there is none */
   readonly release?: () => string;
 }
 
 export async function startStandalone(count: number, directory: string, setup: HalodSetup): Promise<StartedCluster> {
-  const { options = [], onDisk, isSecure, release } = setup;
-  const shared = ['--port', '0', ...options, ...(isSecure ? securityOptions(directory) : [])];
+  const { options = [], onDisk, isSecure, hasSecrets = isSecure, release } = setup;
+  const shared = [
+    '--port',
+    '0',
+    ...options,
+    ...(isSecure ? tlsOptions(directory) : []),
+    ...(hasSecrets ? SECRETS : []),
+  ];
   const main = release && join(release(), 'dist/lib/cli/main.js');
   const start = (index: number, ...seed: string[]) => {
     const data = onDisk ? ['--data', join(directory, `node-${index}`)] : [];
@@ -38,7 +47,8 @@ export async function startStandalone(count: number, directory: string, setup: H
   const endpoints = nodes.map(({ port }) => ({
     host: '127.0.0.1',
     port,
-    ...(isSecure && { isSecure, apiKey: API_KEY }),
+    ...(isSecure && { isSecure }),
+    ...(hasSecrets && { apiKey: API_KEY }),
   }));
   await untilAgreed(endpoints);
   return { endpoints, nodes };
@@ -55,10 +65,9 @@ export async function startEmbedded(count: number): Promise<StartedCluster> {
   return { endpoints, nodes };
 }
 
-function securityOptions(directory: string): string[] {
+function tlsOptions(directory: string): string[] {
   const { cert, key } = writeCertificate(directory);
-  const secrets = ['--api-key', API_KEY, '--token-secret', TOKEN_SECRET, '--cluster-secret', CLUSTER_SECRET];
-  return ['--tls-cert', cert, '--tls-key', key, '--tls-ca', cert, ...secrets];
+  return ['--tls-cert', cert, '--tls-key', key, '--tls-ca', cert];
 }
 
 async function untilAgreed(endpoints: readonly Endpoint[]): Promise<void> {
@@ -72,7 +81,7 @@ async function untilAgreed(endpoints: readonly Endpoint[]): Promise<void> {
 }
 
 /** A node that is still starting answers with an error, which has none of the fields. */
-async function viewAt(endpoint: Endpoint): Promise<Partial<ClusterInfo>> {
+export async function viewAt(endpoint: Endpoint): Promise<Partial<ClusterInfo>> {
   const { host, port, basePath = '' } = endpoint;
   const request = get({
     host,

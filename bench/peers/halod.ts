@@ -63,7 +63,7 @@ export const halodProduction: ComparedSystem = {
     onDisk: true,
     isSecure: true,
   }),
-  workloads: ['unicast', 'latency', 'idle', 'storm'],
+  workloads: ['unicast', 'latency', 'idle'],
 };
 
 export const halodEmbedded: ComparedSystem = {
@@ -72,7 +72,7 @@ export const halodEmbedded: ComparedSystem = {
   title: 'halod, embedded',
   configuration:
     'as halod, but each node is in an Express server, and relays to its readers instead of redirecting them',
-  workloads: ['unicast', 'latency', 'idle', 'storm'],
+  workloads: ['unicast', 'latency', 'idle'],
   start: startEmbedded,
 };
 

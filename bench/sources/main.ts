@@ -10,6 +10,7 @@ import { TortureCluster, until } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
 import { sourcesAt } from './faults.js';
 import { KAFKA_PARTITIONS, type Order, QUEUE_NAMES, QUEUES, type QueueName, type TestedQueue } from './queues.js';
+import { checkInstalled } from './servers.js';
 
 interface Options {
   readonly sources: QueueName[];
@@ -110,6 +111,7 @@ const command = new Command('npm run bench -- sources')
   .option('--commits <N>', 'single commits whose latency is measured', wholeNumber(10), 1_000);
 
 await run<Options>(command, async (options) => {
+  checkInstalled();
   const rows: string[][] = [];
   let isFine = true;
   for (const name of options.sources) {

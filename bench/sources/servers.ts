@@ -24,6 +24,11 @@ export const ARE_INSTALLED = existsSync(NODE_22);
 export const HOW_TO_INSTALL = 'run bench/sources/install as root on Debian';
 export const PASSWORD = 'open/sesame';
 
+/** @throws Error if `install` has not run */
+export function checkInstalled(): void {
+  if (!ARE_INSTALLED) throw new Error(`the servers are missing: ${HOW_TO_INSTALL}`);
+}
+
 export class Server {
   readonly port: number;
   #command: readonly string[];
@@ -32,7 +37,6 @@ export class Server {
 
   /** `prepare` writes the server's files, and returns its command. */
   static async start(prepare: (port: number, directory: string) => Promise<string[]> | string[]): Promise<Server> {
-    if (!ARE_INSTALLED) throw new Error(`the servers are missing: ${HOW_TO_INSTALL}`);
     const [port, directory] = [await freePort(), temporaryDirectory()];
     const server = new Server(await prepare(port, directory), port, directory);
     await server.start();
@@ -47,6 +51,10 @@ export class Server {
 
   get directory(): string {
     return this.#directory;
+  }
+
+  get process(): RunningProcess {
+    return this.#process!;
   }
 
   /** After `kill`, it starts with its data. */

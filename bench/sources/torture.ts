@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { oneOrMore, run, wholeNumber } from '../harness/command.js';
 import { runFaults } from './faults.js';
 import { QUEUE_NAMES, QUEUES, type QueueName } from './queues.js';
+import { checkInstalled } from './servers.js';
 
 const command = new Command('npm run torture:sources --')
   .description('check that sources lose, repeat and reorder nothing while nodes and the source itself fail')
@@ -10,6 +11,7 @@ const command = new Command('npm run torture:sources --')
   .option('--entries <N>', 'entries for each source', wholeNumber(1_000, 1_000_000), 100_000);
 
 await run<{ sources: QueueName[]; entries: number }>(command, async ({ sources, entries }) => {
+  checkInstalled();
   let isFine = true;
   for (const name of sources) {
     const queue = await QUEUES[name]();

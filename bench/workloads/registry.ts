@@ -10,7 +10,6 @@ import { latency } from './latency.js';
 import { requests } from './requests.js';
 import { slowJobs } from './slow-jobs.js';
 import { stored } from './stored.js';
-import { storm } from './storm.js';
 import { unicast } from './unicast.js';
 import { workers } from './workers.js';
 import type { Workload } from './workload.js';
@@ -27,7 +26,6 @@ export const WORKLOADS: readonly Workload[] = [
   idle,
   away,
   crash,
-  storm,
   history,
   workers,
   slowJobs,

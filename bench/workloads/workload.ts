@@ -8,8 +8,6 @@ export interface WorkloadOptions {
   readonly users: number;
   /** Size of a message. */
   readonly bytes: number;
-  /** Users of the node that `storm` kills. */
-  readonly stormUsers: number;
   /** Seconds of warm-up in `capacity`, for each server that runs on Node.js. */
   readonly warmUp: number;
   /** Messages that halod keeps for each channel in `capacity`. */

@@ -44,13 +44,11 @@ test.serial(
   },
 );
 
-test.serial('messages that bystanders miss count as lost, like those of the other readers', async (t) => {
-  const testbed = await Testbed.open(rawWs, 1, { kind: 'own', readers: 10, bystanders: 4, payloadBytes: 128 });
-  await testbed.bystanders.connect(0, 3, 1); // one of four stays away
-  await testbed.readers.connect(4, 8, 1); // two of six stay away
+test.serial('messages that readers miss count as lost', async (t) => {
+  const testbed = await Testbed.open(rawWs, 1, { kind: 'own', readers: 10, payloadBytes: 128 });
+  await testbed.readers.connect(0, 7, 1); // three of ten stay away
   await testbed.publisher.sweep(0, 10, 1_000);
-  await testbed.bystanders.awaitDelivered(3, 30_000);
-  await testbed.readers.awaitDelivered(4, 30_000);
+  await testbed.readers.awaitDelivered(7, 30_000);
   const { figures } = await testbed.outcome(0);
   await testbed.close();
   t.like(figures, { sent: 10, lost: 3 });
