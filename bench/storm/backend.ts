@@ -1,6 +1,8 @@
 /** The process that publishes during a storm, as an app's backend does, and calls the health checks, as Kubernetes does. */
+import { once } from 'node:events';
 import http from 'node:http';
 import https from 'node:https';
+import { text } from 'node:stream/consumers';
 import { publisher } from '../../lib/client/index.js';
 import { nowMicros } from '../harness/clock.js';
 import { API_KEY } from '../harness/credentials.js';
@@ -15,7 +17,8 @@ interface BackendSetup {
   readonly others: readonly string[];
 }
 
-type Publish = (user: string, message: StormMessage) => void;
+/** Resolves with whether the message was acknowledged. */
+type Publish = (user: string, message: StormMessage) => Promise<boolean>;
 
 const OTHERS_INTERVAL_MS = 50;
 /** The returning users get few messages during the storm, so that the servers' time goes to connections. */
@@ -26,20 +29,31 @@ const CONNECTIONS_PER_NODE = 4;
 
 const transportOf = (url: string): typeof http | typeof https => (url.startsWith('https') ? https : http);
 
-/** Resolves with the status, or with 0 if there was no response. */
-function statusOf(url: string, options: http.RequestOptions, body?: string): Promise<number> {
-  return new Promise((resolve) => {
-    const request = transportOf(url).request(url, options, (response) => {
-      response.resume().on('close', () => resolve(response.statusCode!));
-    });
-    request.on('error', () => resolve(0)).end(body);
-  });
+/** The status is 0 if there was no complete response. */
+async function call(
+  url: string,
+  options: http.RequestOptions,
+  body?: string,
+): Promise<{ status: number; body: string }> {
+  const request = transportOf(url)
+    .request(url, options)
+    .on('error', () => {})
+    .end(body);
+  try {
+    const [response] = (await once(request, 'response')) as [http.IncomingMessage];
+    return { status: response.statusCode!, body: await text(response) };
+  } catch {
+    return { status: 0, body: '' };
+  }
 }
 
-/** A publish that fails shows as a message that never arrives. */
 function halodPublisher(nodeUrls: readonly string[]): Publish {
   const halod = publisher(nodeUrls, { apiKey: API_KEY });
-  return (user, message) => void halod.publish(`@${user}`, message).catch(() => {});
+  return (user, message) =>
+    halod.publish(`@${user}`, message).then(
+      () => true,
+      () => false,
+    );
 }
 
 /** Each request takes all waiting messages, and the connections stay open, so that the storm does not delay new ones. */
@@ -47,19 +61,23 @@ function centrifugoPublisher(nodeUrls: readonly string[]): Publish {
   const idle = Array.from({ length: CONNECTIONS_PER_NODE }, () => nodeUrls)
     .flat()
     .map((url) => ({ url, agent: new (transportOf(url).Agent)({ keepAlive: true }) }));
-  const waiting: object[] = [];
+  const waiting: { publish: object; resolve(isAcknowledged: boolean): void }[] = [];
   const flush = async (): Promise<void> => {
     const connection = waiting.length > 0 ? idle.shift() : undefined;
     if (connection === undefined) return;
     const options = { agent: connection.agent, method: 'POST', headers: { 'x-api-key': API_KEY } };
-    const body = JSON.stringify({ commands: waiting.splice(0), parallel: true });
-    await statusOf(`${connection.url}/api/batch`, options, body);
+    const batch = waiting.splice(0);
+    const request = JSON.stringify({ commands: batch.map(({ publish }) => ({ publish })), parallel: true });
+    const { status, body } = await call(`${connection.url}/api/batch`, options, request);
+    const replies: { publish?: object }[] = status === 200 ? (JSON.parse(body).replies ?? []) : [];
+    for (const [index, { resolve }] of batch.entries()) resolve(replies[index]?.publish !== undefined);
     idle.push(connection);
     void flush();
   };
-  return (channel, data) => {
-    if (waiting.push({ publish: { channel, data } }) === 1) setImmediate(flush);
-  };
+  return (channel, data) =>
+    new Promise((resolve) => {
+      if (waiting.push({ publish: { channel, data }, resolve }) === 1) setImmediate(flush);
+    });
 }
 
 export class StormBackend {
@@ -67,6 +85,7 @@ export class StormBackend {
   readonly #publish: Publish;
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #healthChecks: Promise<number>[] = [];
+  #acknowledged: { readonly user: string; readonly id: number }[] = [];
   /** The returning users who have not been sent their message. */
   #unsent: string[] = [];
   #sentToOthers = 0;
@@ -84,12 +103,14 @@ export class StormBackend {
     const { system, nodeUrls } = this.#setup;
     this.#unsent = [...returning];
     this.#sentToOthers = 0;
+    this.#acknowledged = [];
     this.#every(RETURNING.intervalMs, () => {
       for (const user of this.#unsent.splice(0, RETURNING.batch)) this.#send(user);
     });
     this.#every(HEALTH.intervalMs, () => {
       const options = { agent: false, signal: AbortSignal.timeout(HEALTH.timeoutMs) };
-      for (const url of nodeUrls) this.#healthChecks.push(statusOf(url + HEALTH_PATHS[system], options));
+      for (const url of nodeUrls)
+        this.#healthChecks.push(call(url + HEALTH_PATHS[system], options).then(({ status }) => status));
     });
     return nowMicros();
   }
@@ -104,12 +125,20 @@ export class StormBackend {
     for (const user of this.#unsent.splice(0)) if (users.has(user)) this.#send(user);
   }
 
+  /** The messages since `begin` that the nodes have acknowledged. */
+  acknowledged(): readonly { readonly user: string; readonly id: number }[] {
+    return this.#acknowledged;
+  }
+
   #every(intervalMs: number, action: () => void): void {
     this.#timers.push(setInterval(action, intervalMs));
   }
 
   #send(user: string): void {
-    this.#publish(user, { id: ++this.#lastId, sentMicros: nowMicros() });
+    const [id, acknowledged] = [++this.#lastId, this.#acknowledged];
+    void this.#publish(user, { id, sentMicros: nowMicros() }).then(
+      (isDone) => isDone && acknowledged.push({ user, id }),
+    );
   }
 }
 

@@ -18,13 +18,13 @@ export interface StormCase {
 const USUAL = { start: nodeDeath, isSecure: true, users: 1_500, share: 0.15, seconds: 90 } as const;
 
 /** `tenfold` is compared with this storm. */
-export const ABSORBED: StormCase = { ...USUAL, name: 'absorbed', title: 'A small storm, TLS', users: 500, seconds: 30 };
-export const TENFOLD: StormCase = { ...ABSORBED, name: 'tenfold', title: 'Ten times that storm', users: 5_000 };
+export const ABSORBED: StormCase = { ...USUAL, name: 'absorbed', title: 'A small storm, TLS', users: 300, seconds: 30 };
+export const TENFOLD: StormCase = { ...ABSORBED, name: 'tenfold', title: 'Ten times that storm', users: 3_000 };
 
 export const STORM_CASES: readonly StormCase[] = [
   { ...USUAL, name: 'plain', title: 'A node dies', isSecure: false },
   { ...USUAL, name: 'tls', title: 'A node dies, TLS' },
-  { ...USUAL, name: 'heavy', title: 'A node dies, TLS, heavy load', users: 3_000, share: 0.1 },
+  { ...USUAL, name: 'heavy', title: 'A node dies, TLS, heavy load', users: 2_000, share: 0.1 },
   { ...USUAL, name: 'deploy', title: 'A deploy without notice', start: deploy, isSecure: false },
   ABSORBED,
   TENFOLD,

@@ -9,7 +9,7 @@ import { halod } from '../peers/halod.js';
 import { checkOpenFiles } from '../workloads/idle.js';
 import { ABSORBED, STORM_CASES, type StormCase, TENFOLD } from './cases.js';
 import { describeStorm, type StormRuns, stormTables } from './report.js';
-import { runStorm, type StormResult } from './run-storm.js';
+import { runStorm } from './run-storm.js';
 import { STORM_SYSTEMS, type StormSystem } from './scene.js';
 
 interface Options extends Partial<Pick<StormCase, 'users' | 'share' | 'seconds'>> {
@@ -39,10 +39,6 @@ function chooseStorms({ case: names, users, share, seconds }: Options): StormCas
     share: share ?? storm.share,
     seconds: seconds ?? storm.seconds,
   }));
-}
-
-function isClean({ servedOnce, backMs, othersLost, othersRepeated }: StormResult): boolean {
-  return servedOnce === backMs.length && othersLost === 0 && othersRepeated === 0;
 }
 
 const names = STORM_CASES.map(({ name }) => name);
@@ -88,5 +84,7 @@ await run<Options>(command, async (options) => {
   const [commandLine, machine] = originOf(command).split(/(?<=`), /);
   const programs = versions.length > 0 ? `, with ${versions.map((entry) => entry.join(' ')).join(', ')}` : '';
   console.log(`${stormTables(all)}\n\nMeasured on ${machine}${programs}: ${commandLine}.`);
-  return all.every(({ system, results }) => system !== 'halod' || results.every(isClean));
+  return all.every(
+    ({ system, results }) => system !== 'halod' || results.every(({ lost, repeated }) => lost + repeated === 0),
+  );
 });

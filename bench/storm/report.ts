@@ -52,11 +52,12 @@ function checkCells(results: readonly StormResult[]): Record<string, string> {
   return {
     Back: part(back, (run) => run.users),
     'Got their message once': part((run) => run.servedOnce, back),
-    'Others’ messages lost': part(
-      (run) => run.othersLost,
+    'Others’ messages missing': part(
+      (run) => run.othersMissing,
       (run) => run.othersSent,
     ),
-    Repeated: total((run) => run.othersRepeated),
+    Lost: total((run) => run.lost),
+    Repeated: total((run) => run.repeated),
     'Health checks unanswered': part(
       (run) => run.healthTimeouts,
       (run) => run.healthChecks,

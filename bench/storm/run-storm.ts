@@ -29,8 +29,11 @@ export interface StormResult {
   readonly othersP50Ms: number;
   readonly othersP99Ms: number;
   readonly othersSent: number;
-  readonly othersLost: number;
-  readonly othersRepeated: number;
+  readonly othersMissing: number;
+  /** Of all users: the messages that arrived more than once. */
+  readonly repeated: number;
+  /** Of the others and of those who came back: the messages that were acknowledged, but never arrived. */
+  readonly lost: number;
   readonly healthChecks: number;
   /** They had no response in time. */
   readonly healthTimeouts: number;
@@ -55,7 +58,8 @@ const CALM_MS = 5_000;
 const CALM_WITH_QUOTAS_MS = 1_000;
 const POLL_MS = 100;
 const POLLS_PER_SECOND = 1_000 / POLL_MS;
-const LAST_MESSAGE_TIMEOUT_MS = 15_000;
+/** Centrifugo's client may wait 20 s before it connects again. */
+const LAST_MESSAGE_TIMEOUT_MS = 25_000;
 /** Time for a duplicate of the last message to arrive. */
 const DUPLICATE_WAIT_MS = 500;
 const PRIORITY = { hasPriority: true } as const;
@@ -97,31 +101,36 @@ function distinct(arrivals: readonly StormArrival[]): StormArrival[] {
 }
 
 /** Waits for the messages in flight, and checks what has arrived. */
-async function checkMessages({ returning, others, backend }: Generator, back: Set<string>, othersSent: number) {
+async function checkMessages(scene: Scene, generator: Generator, back: Set<string>, othersSent: number) {
+  const { returning, others, backend } = generator;
   await backend.object.sendRest(back);
   const read = async () => ({
     ofOthers: await others.object.arrivals(),
     ofReturning: (await returning.object.arrivals()).filter(({ user }) => back.has(user)),
   });
-  // What is missing after this time is reported as lost.
+  // What is missing after this time is reported.
   await until('all messages arrive', LAST_MESSAGE_TIMEOUT_MS, async () => {
     const { ofOthers, ofReturning } = await read();
     return distinct(ofOthers).length >= othersSent && distinct(ofReturning).length >= back.size;
   }).catch(() => {});
   await pause(DUPLICATE_WAIT_MS);
 
+  const acknowledged = await backend.object.acknowledged();
   const { ofOthers, ofReturning } = await read();
+  const arrived = new Set([...ofOthers, ...ofReturning].map(({ id }) => id));
+  const readers = new Set([...back, ...scene.others.map(({ name }) => name)]);
   const delaysMs = distinct(ofOthers).map(({ delayMs }) => delayMs);
-  const othersLost = othersSent - delaysMs.length;
-  const [p50, p99] = percentiles([...delaysMs, ...Array(othersLost).fill(Number.POSITIVE_INFINITY)], 0.5, 0.99);
+  const othersMissing = othersSent - delaysMs.length;
+  const [p50, p99] = percentiles([...delaysMs, ...Array(othersMissing).fill(Number.POSITIVE_INFINITY)], 0.5, 0.99);
   const counts = new Map<string, number>();
   for (const { user } of ofReturning) counts.set(user, (counts.get(user) ?? 0) + 1);
   return {
     othersP50Ms: p50!,
     othersP99Ms: p99!,
     othersSent,
-    othersLost,
-    othersRepeated: ofOthers.length - delaysMs.length,
+    othersMissing,
+    repeated: ofOthers.length + ofReturning.length - arrived.size,
+    lost: acknowledged.filter(({ user, id }) => readers.has(user) && !arrived.has(id)).length,
     servedOnce: [...counts.values()].filter((count) => count === 1).length,
   };
 }
@@ -146,7 +155,7 @@ async function measure(storm: StormCase, scene: Scene, stage: Stage, generator: 
     healthChecks: healthStatuses.length,
     healthTimeouts: healthStatuses.filter((status) => status === 0).length,
     healthRefusals: healthStatuses.filter((status) => status > 200).length,
-    ...(await checkMessages(generator, new Set(backMs.keys()), sentToOthers)),
+    ...(await checkMessages(scene, generator, new Set(backMs.keys()), sentToOthers)),
   };
 }
 

@@ -10,6 +10,7 @@ const CONNECT_AT_ONCE = 32;
 export interface StormArrival {
   readonly user: string;
   readonly id: number;
+  readonly sentMicros: number;
   readonly delayMs: number;
 }
 
@@ -54,7 +55,7 @@ export class StormUsers {
 
   /** The messages that were published after the kill, as often as each has arrived. */
   arrivals(): StormArrival[] {
-    return this.#arrivals;
+    return this.#arrivals.filter(({ sentMicros }) => sentMicros >= this.#killedMicros);
   }
 
   #connect(user: StormUser): Promise<void> {
@@ -67,8 +68,7 @@ export class StormUsers {
           if (sinceKillMs > 0 && !this.#backMs.has(name)) this.#backMs.set(name, sinceKillMs);
         },
         onMessage: ({ id, sentMicros }) => {
-          if (sentMicros < this.#killedMicros) return;
-          this.#arrivals.push({ user: name, id, delayMs: (nowMicros() - sentMicros) / 1e3 });
+          this.#arrivals.push({ user: name, id, sentMicros, delayMs: (nowMicros() - sentMicros) / 1e3 });
         },
       });
       this.#closers.set(name, close);

@@ -18,8 +18,9 @@ function resultOf(users: number, back: number): StormResult {
     othersP50Ms: 5,
     othersP99Ms: Number.POSITIVE_INFINITY,
     othersSent: 100,
-    othersLost: 2,
-    othersRepeated: 0,
+    othersMissing: 2,
+    lost: 0,
+    repeated: 0,
     healthChecks: 10,
     healthTimeouts: 0,
     healthRefusals: 0,
@@ -32,7 +33,7 @@ function resultOf(users: number, back: number): StormResult {
 testWithQuotas('the users of a killed node return, and their attempts and messages are counted', async (t) => {
   const setup = { system: 'halod', queryMs: 0, release: undefined, clientRelease: undefined } as const;
   const result = await runStorm({ ...ABSORBED, isSecure: false, users: 20, share: 1 }, setup);
-  t.like(result, { users: 20, servedOnce: 20, othersLost: 0, othersRepeated: 0 });
+  t.like(result, { users: 20, servedOnce: 20, othersMissing: 0, lost: 0, repeated: 0 });
   t.true(result.attempts >= 20);
 });
 
