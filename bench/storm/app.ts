@@ -42,7 +42,6 @@ if (node !== undefined) {
     clusterSecret: CLUSTER_SECRET,
     handleSignals: true,
     trustProxy: ['127.0.0.1'],
-    anonymous: false,
     authenticate,
   });
 }
