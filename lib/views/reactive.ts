@@ -20,8 +20,11 @@ export interface ReactiveComponent {
    * Calls `start` when the component is shown, which never happens on a server, and whenever `source` returns another value.
    * Calls its result before the next start, and when the component is hidden or unmounted.
    */
-  whileShown<T extends object | string>(source: () => T, start: (value: T) => (() => void) | undefined): void;
+  whileShown<T extends object | string>(source: () => T, start: (value: T) => Stop | undefined): void;
 }
+
+/** `isHidden`: the component may be shown again, and its arguments keep their values until then. */
+type Stop = (isHidden?: boolean) => void;
 
 type Argument<T> = () => T | null | undefined;
 
@@ -124,9 +127,9 @@ function follow<Shown, Name extends keyof Shown>(
     };
     const stop = store.listen(onChange);
     onChange();
-    return () => {
+    return (isHidden) => {
       // for a late call, because the arguments may by then describe the next page
-      read = store.snapshot;
+      if (!isHidden) read = store.snapshot;
       stop();
     };
   });

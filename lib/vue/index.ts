@@ -195,7 +195,9 @@ function useChannels(): ViewedChannels {
 function useComponent(): ReactiveComponent {
   const channels = useChannels();
   const isShown = Vue.ref(false);
-  Vue.onMounted(() => (isShown.value = true));
+  // a component can also mount inside a page that is hidden
+  const ancestors = selfAndAncestors();
+  Vue.onMounted(() => (isShown.value = !ancestors.some((each) => each.isDeactivated)));
   Vue.onActivated(() => (isShown.value = true));
   Vue.onDeactivated(() => (isShown.value = false));
   return {
@@ -209,15 +211,42 @@ function useComponent(): ReactiveComponent {
         () => isShown.value && source(),
         (value, _, onCleanup) => {
           const stop = value !== false && start(value);
-          if (stop) onCleanup(stop);
+          if (stop) onCleanup(() => stop(!isShown.value));
         },
+        // early versions of Vue 3.3 would otherwise read the arguments before `<KeepAlive>` has changed its page
+        { flush: 'post' },
       );
     },
   };
 }
 
+/**
+ * The argument keeps its value while `<KeepAlive>` shows another page. `onDeactivated` comes too late for that, because
+ * the page that leaves first renders once more, with the next page's route.
+ */
 function getterOf<T>(argument: MaybeRefOrGetter<T>): () => T {
-  return () => Vue.toValue(argument);
+  const keptPages = selfAndAncestors().filter(
+    (each) => each.parent?.type === (Vue.KeepAlive as unknown) && (each.isDeactivated || isCurrentPage(each)),
+  );
+  let held: [T] | undefined;
+  return () => {
+    // always read, so that Vue keeps tracking it
+    const value = Vue.toValue(argument);
+    if (!held || keptPages.every(isCurrentPage)) held = [value];
+    return held[0];
+  };
+}
+
+/** Whether the `<KeepAlive>` around this component shows it, or will once its `<Suspense>` has resolved. */
+function isCurrentPage(page: Vue.ComponentInternalInstance): boolean {
+  const { subTree } = page.parent!;
+  return (subTree.suspense?.pendingBranch ?? subTree.suspense?.activeBranch ?? subTree).component === page;
+}
+
+function selfAndAncestors(): Vue.ComponentInternalInstance[] {
+  const instances = [];
+  for (let each = Vue.getCurrentInstance(); each; each = each.parent) instances.push(each);
+  return instances;
 }
 
 function refsOf<T extends object>(view: T): ViewRefs<T> {
