@@ -1,14 +1,22 @@
 """Arguments and errors."""
 
 import asyncio
+import json
 import pickle
 import socket
+import sys
 import threading
+from datetime import date
+from decimal import Decimal
 from unittest.mock import AsyncMock
 from urllib.error import URLError
+from uuid import UUID
 
 import pytest
+from django.core.serializers.json import DjangoJSONEncoder
 from halod import Halod, HalodError
+from pydantic import BaseModel
+from pydantic_core import to_jsonable_python
 
 from running import (
     API_KEY,
@@ -68,6 +76,55 @@ def test_an_error_and_a_used_client_can_be_pickled(url):
     with Halod(url) as client:
         client.publish("a", 1)
         assert data(pickle.loads(pickle.dumps(client)).history("a")) == [1]
+
+
+def test_an_error_can_be_rebuilt_from_its_args_as_celery_does_with_json_results(dead_url):
+    for error in HalodError("too-many", "wait (a little)"), raised(Halod(dead_url).history, "a"):
+        kind = getattr(sys.modules[type(error).__module__], type(error).__qualname__)
+        rebuilt = kind(*json.loads(json.dumps(error.args)))
+        assert (type(rebuilt), rebuilt.code, rebuilt.args) == (HalodError, error.code, (str(error),))
+
+
+def test_json_default_converts_the_data_of_messages_and_streams(url, connect):
+    class Order(BaseModel):
+        day: date
+
+    values = [date(2020, 1, 2), UUID(int=1), Decimal("1.10")]
+    texts = ["2020-01-02", "00000000-0000-0000-0000-000000000001", "1.10"]
+    connect(url, json_default=DjangoJSONEncoder().default).publish("a", values)
+    client = connect(url, json_default=to_jsonable_python)
+    client.publish("a", values)
+    with client.writable("a") as stream:
+        stream.write(Order(day=values[0]))
+    assert data(client.history("a")) == [texts, texts, {"day": texts[0]}, None]
+    with pytest.raises(TypeError):
+        connect(url).publish("b", values)
+
+
+@pytest.mark.parametrize("form", ["{host}", "ws://{host}", "http://{host},http://{host}", "http://{host}/a, http://{host}/b", ""])
+def test_a_wrong_address_is_not_taken_for_an_outage(url, connect, form):
+    wrong = form.format(host=url.removeprefix("http://"))
+    client = connect(wrong)
+
+    def write():
+        with client.writable("a") as stream:
+            stream.write("x")
+
+    for error in (
+        raised(client.publish, "a", 1),
+        raised(client.history, "a"),
+        raised(lambda: next(client.subscribe("a"))),
+        raised(write),
+        raised(Halod(wrong).consume, "g", print, channels=["a"]),
+    ):
+        assert (error.code, error.retry) == ("bad-request", False) and "must begin with http://" in str(error)
+    with pytest.warns(match="an address is ignored"):
+        assert connect(wrong, url).publish("a", 1)["channel"] == "a"
+
+
+def test_a_call_that_a_proxy_hides_says_which_address_it_needs(fake_node, connect):
+    client = connect(fake_node(lambda _: (404, "<h1>Not Found</h1>")))
+    assert "use a node's own address" in str(raised(client.refresh, "42"))
 
 
 def test_an_unknown_keyword_causes_a_warning_in_the_calling_code_and_the_call_still_works(url, recwarn):

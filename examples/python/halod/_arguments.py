@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import warnings
 from collections.abc import Iterable, Sequence
 
@@ -12,6 +13,9 @@ PUBLISH_FIELDS = {"ageMs", "as", "encoding", "end", "ifAbsent", "keep", "key", "
 _COMMON_PARAMETERS = {"age", "from", "relay", "token", "user"}
 HISTORY_PARAMETERS = {"after", "before", "last", "limit", *_COMMON_PARAMETERS}
 SUBSCRIBE_PARAMETERS = {"moves", "presence", *_COMMON_PARAMETERS}
+
+# It does not quote the address, which may contain a password.
+URL_RULE = "an address must begin with http:// or https://, and several addresses must be separate arguments"
 
 
 def warn_of_unknown(method: str, keywords: Iterable[str], known: set[str]) -> None:
@@ -45,11 +49,19 @@ def clean_key(key: str | None) -> str:
     return text
 
 
+def is_node_url(url: str) -> bool:
+    return re.match(r"\s*https?://(?!.*://)([^/]*@)?[^/,]+(/|$)", url, re.IGNORECASE) is not None
+
+
 def list_urls(arguments: Iterable[str | Sequence[str]]) -> list[str]:
+    """Leaves out wrong addresses. If all are wrong, only the calls fail, because an app may never use its client."""
     urls = [url.rstrip("/") for given in arguments for url in ([given] if isinstance(given, str) else given)]
     if not urls:
         raise ValueError("pass the address of a node")
-    return urls
+    usable = [url for url in urls if is_node_url(url)]
+    if usable and usable != urls:
+        warnings.warn(f"an address is ignored: {URL_RULE}", stacklevel=3)
+    return usable or urls
 
 
 def one_key(key: object, api_key: object) -> object:

@@ -31,6 +31,7 @@ from ._pool import HAS_HTTPX, IDLE_MAX
 from ._reader import Reader, start_of
 from ._runtime import T
 from ._types import Message, Published, Refreshed, WorkContext
+from ._wire import JsonDefault
 from ._worker import Worker, WorkOptions
 from ._writer import ChannelWriter
 
@@ -38,9 +39,9 @@ from ._writer import ChannelWriter
 class _InLoop:
     """What a client has in one event loop."""
 
-    def __init__(self, urls: list[str], key: object) -> None:
+    def __init__(self, urls: list[str], key: object, json_default: JsonDefault | None) -> None:
         self.runtime = LoopRuntime()
-        self.nodes = Nodes(self.runtime, urls, key)
+        self.nodes = Nodes(self.runtime, urls, key, json_default)
         # each publish needs a connection, and an app may gather thousands
         self.publishes = asyncio.Semaphore(IDLE_MAX)
         self.subscriptions: weakref.WeakSet[LoopSubscription] = weakref.WeakSet()
@@ -50,12 +51,16 @@ class AsyncHalod:
     """The calls of `Halod`, for asyncio. It may be created outside of an event loop, and its callbacks may be `async`."""
 
     def __init__(
-        self, *urls: str | Sequence[str], key: str | Callable[[], str | Awaitable[str]] | None = None, api_key: str | None = None
+        self,
+        *urls: str | Sequence[str],
+        key: str | Callable[[], str | Awaitable[str]] | None = None,
+        api_key: str | None = None,
+        json_default: JsonDefault | None = None,
     ) -> None:
         """Like that of `Halod`."""
         if not HAS_HTTPX:
             raise ImportError("AsyncHalod needs httpx; run `pip install httpx`")
-        self._urls, self._key = list_urls(urls), one_key(key, api_key)
+        self._urls, self._key, self._json_default = list_urls(urls), one_key(key, api_key), json_default
         self._loops: dict[asyncio.AbstractEventLoop, _InLoop] = {}
 
     async def __aenter__(self: T) -> T:
@@ -156,7 +161,7 @@ class AsyncHalod:
             for other in list(self._loops):
                 if other.is_closed():
                     self._loops.pop(other, None)
-            self._loops[loop] = _InLoop(self._urls, self._key)
+            self._loops[loop] = _InLoop(self._urls, self._key, self._json_default)
         return self._loops[loop]
 
 

@@ -25,6 +25,7 @@ from ._reader import Reader, start_of
 from ._runtime import T
 from ._subscription import Subscription
 from ._types import Message, Published, Refreshed, WorkContext
+from ._wire import JsonDefault
 from ._worker import Worker, WorkOptions
 from ._writer import ChannelWriter
 
@@ -32,10 +33,19 @@ from ._writer import ChannelWriter
 class Halod:
     """A client whose calls block. Threads may share it, it survives a fork, and it need not be closed."""
 
-    def __init__(self, *urls: str, key: str | Callable[[], str] | None = None, api_key: str | None = None) -> None:
-        """`urls`: of any nodes. `key` or `api_key`: the API key. `key` may also be a token, or a function that returns one."""
+    def __init__(
+        self,
+        *urls: str,
+        key: str | Callable[[], str] | None = None,
+        api_key: str | None = None,
+        json_default: JsonDefault | None = None,
+    ) -> None:
+        """`urls`: of any nodes. `key` or `api_key`: the API key. `key` may also be a token, or a function that returns one.
+
+        `json_default` converts data that is not JSON, such as a date, like the `default` of `json.dumps`.
+        """
         check_separate("urls", urls)
-        self._nodes = Nodes(BlockingRuntime(), list_urls(urls), one_key(key, api_key))
+        self._nodes = Nodes(BlockingRuntime(), list_urls(urls), one_key(key, api_key), json_default)
 
     def __enter__(self: T) -> T:
         return self

@@ -17,7 +17,10 @@ class HalodError(Exception):
     `retry` says whether the same call may succeed later. After a gap in a subscription, `position` continues behind it.
     """
 
-    def __init__(self, code: str, message: str, retry: bool = False, position: str | None = None) -> None:
+    def __init__(self, code: str, message: str | None = None, retry: bool = False, position: str | None = None) -> None:
+        if message is None:
+            # Celery rebuilds an error from its `args`, which hold only the text
+            message, _, code = code.removesuffix(")").rpartition(" (")
         super().__init__(f"{message} ({code})")
         self.code = code
         self.retry = retry

@@ -10,12 +10,12 @@ from contextlib import suppress
 from typing import Any
 from urllib.parse import urljoin
 
-from ._arguments import clean_key
+from ._arguments import URL_RULE, clean_key, is_node_url
 from ._errors import HalodError, error_of
 from ._network import reload_roots_after
 from ._retries import logger
 from ._runtime import Answer, Request, Runtime, wait_unless_stopped
-from ._wire import encode_json, parse_json
+from ._wire import JsonDefault, encode_json, parse_json
 
 # A reader asks its node for a sign of life after this many silent seconds, and waits as long for it.
 SUSPECT_S = 5
@@ -34,8 +34,8 @@ _HEADERS = {
 class Nodes:
     """Its requests raise HalodError for a refusal, and one of `BROKEN` if there is no answer."""
 
-    def __init__(self, runtime: Runtime, urls: list[str], key: object) -> None:
-        self.runtime, self.key = runtime, key
+    def __init__(self, runtime: Runtime, urls: list[str], key: object, json_default: JsonDefault | None = None) -> None:
+        self.runtime, self.key, self.json_default = runtime, key, json_default
         # the first is the one to try; a client's event loops and workers share this list
         self.urls = urls
         self.last_key = ""
@@ -52,7 +52,7 @@ class Nodes:
         key = self.last_key = clean_key(await self.runtime.result_of(self.key() if callable(self.key) else self.key))
         if key:
             headers["Authorization"] = f"Bearer {key}"
-        return Request(method, url, headers, None if body is None else encode_json(body), timeout)
+        return Request(method, url, headers, None if body is None else encode_json(body, self.json_default), timeout)
 
     async def call(self, method: str, url: str, timeout: float, body: object = None, hedge: float = math.inf) -> Any:
         return await _json_of(await self.open(await self.request(method, url, timeout, body), hedge))
@@ -64,6 +64,8 @@ class Nodes:
 
     async def open(self, request: Request, hedge: float, is_stopped: Callable[[], bool] | None = None) -> Answer:
         """With a single address, it sends the request again after each `hedge` seconds, until an attempt ends."""
+        if not is_node_url(self.urls[0]):
+            raise HalodError("bad-request", URL_RULE)
         try:
             return await self._hedged(request, hedge, is_stopped)
         except asyncio.CancelledError:
@@ -107,6 +109,8 @@ class Nodes:
         with suppress(ValueError, KeyError, TypeError):
             raise error_of(await _json_of(answer))
         text = f"the answer was {answer.status}"
+        if answer.status == 404:
+            text += "; use a node's own address with its path, because a proxy may not forward this call"
         if answer.status < 400 and answer.location:
             target = urljoin(request.url, answer.location)
             if request.method == "GET" and redirects < _REDIRECTS_MAX and target.startswith(("http://", "https://")):

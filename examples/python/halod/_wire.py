@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import json
 from collections import deque
+from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, TypedDict
 
 from ._errors import HalodError, error_of
+
+JsonDefault = Callable[[Any], Any]
 
 
 def parse_json(text: str | bytes) -> Any:
@@ -31,9 +34,9 @@ class Event(TypedDict):
     data: Any
 
 
-def encode_json(body: object) -> bytes:
+def encode_json(body: object, default: JsonDefault | None) -> bytes:
     """Spaces and escapes would count towards the limit of a message, so only halves of surrogate pairs are escaped."""
-    return json.dumps(body, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
+    return json.dumps(body, ensure_ascii=False, separators=(",", ":"), default=default).encode(errors="backslashreplace")
 
 
 class EventParser:

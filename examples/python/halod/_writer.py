@@ -15,6 +15,7 @@ from ._calls import publish_message, try_each_node
 from ._errors import HalodError
 from ._nodes import Nodes
 from ._retries import RetryLog, logger
+from ._wire import JsonDefault
 
 _HEARTBEAT_S = 2
 _PATIENCE_S = 30
@@ -57,7 +58,7 @@ class ChannelWriter:
     async def write(self, chunk: Any) -> None:
         if self._end:
             raise ValueError("the stream is closed")
-        for piece in _pieces_of(chunk):
+        for piece in _pieces_of(chunk, self._nodes.json_default):
             self._waiting.append(piece)
             self._has_work.set()
         while len(self._waiting) > _WAITING_MAX and not self._failure:
@@ -174,13 +175,13 @@ class ChannelWriter:
         return None
 
 
-def _pieces_of(chunk: Any) -> list[Any]:
+def _pieces_of(chunk: Any, default: JsonDefault | None) -> list[Any]:
     """They are copies, because the app may change its object before it is sent."""
     if isinstance(chunk, (bytearray, memoryview)):
         chunk = bytes(chunk)
     if isinstance(chunk, (str, bytes)):
         return [chunk[at : at + _CHUNK_LENGTH_MAX] for at in range(0, len(chunk), _CHUNK_LENGTH_MAX)]
-    return [json.loads(json.dumps(chunk))]
+    return [json.loads(json.dumps(chunk, default=default))]
 
 
 def _end_of(error: BaseException | None) -> dict[str, Any]:
