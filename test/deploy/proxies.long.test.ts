@@ -28,6 +28,10 @@ for (const proxy of [NGINX, CADDY, NGINX_FOR_APPS]) {
         t.is((await fetch(`${site.url}${prefix}/v1/locate/${name}`)).status, 404, name);
       for (const path of ['/v1/history/a..b', '/v1/poll?channel=../a'])
         t.is((await fetch(site.url + prefix + path)).status, 204, path);
+      if (proxy !== NGINX_FOR_APPS) return;
+      server.close().closeAllConnections();
+      t.is((await fetch(`${site.url}/events`)).status, 502);
+      t.is((await fetch(`${site.url}/events`, { headers: { accept: 'text/event-stream' } })).status, 200);
     },
   );
 }
