@@ -33,6 +33,7 @@ export type { Node } from './node/node.js';
 export type { CloseOptions, NodeEvents } from './node/process/events.js';
 export type { AppPublishOptions } from './node/services/publish.js';
 export { type SharedNodeOptions, sharedNode } from './node/shared-node.js';
+export { toEventStream } from './node/to-event-stream.js';
 export type { Consumer } from './reader/consumer.js';
 export type { ConsumeOptions, GroupChannels, GroupGap, WorkContext } from './wire/client/groups.js';
 export type {

@@ -4,7 +4,7 @@ import type { After, ListedDeletion, PatternGap, PresentMember, WireMessage } fr
 /** The options of a node's subscription to one channel. */
 export interface StartOptions {
   /** Where to start: `now`, `start` (the oldest message kept), or after a position. Default: `now`. */
-  readonly after?: After;
+  readonly after?: After | undefined;
   /** Starts with this many of the newest messages. Use it instead of `after`. */
   readonly last?: number;
   /**
@@ -12,6 +12,8 @@ export interface StartOptions {
    * in its `state`. Default: `false`.
    */
   readonly state?: boolean | undefined;
+  /** Closes the subscription when it aborts. Loops then end without an error, even if messages are unread. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Selects a page of history. Without `after` or `before`, the page has the newest messages. */

@@ -16,7 +16,7 @@ checkVersions('graphql-subscriptions');
  * Where a subscription begins: `{ last: 20 }`, or `{ after: position }`.
  * @interface
  */
-export type TriggerOptions = Omit<NonNullable<Parameters<Node['subscribe']>[1]>, 'state'>;
+export type TriggerOptions = Omit<NonNullable<Parameters<Node['subscribe']>[1]>, 'state' | 'signal'>;
 
 /** The options of `pubsub.subscribe`. */
 export interface ListenerOptions extends TriggerOptions {

@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import type { WritableStream } from 'node:stream/web';
+import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { warnOfMisspellings } from '../../base/misspelling.js';
@@ -9,6 +10,7 @@ import type { NodeOptions } from '../../config/options.js';
 import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { Core } from '../../core/core.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
+import type { NodeState } from '../../core/host/ports.js';
 import type { Consumer } from '../../reader/consumer.js';
 import type {
   DataArgument,
@@ -31,7 +33,7 @@ import type {
   UserListOptions,
 } from '../../wire/client/inspection.js';
 import { checkPattern, hintAtPatterns, warnOfIgnoredOptions } from '../../wire/client/pattern-pages.js';
-import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/messages.js';
+import type { After, PublishedResult, PublishOutcome, WireMessage } from '../../wire/messages.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/position/after.js';
 import { parsePlace } from '../../wire/position/pattern-position.js';
@@ -60,6 +62,7 @@ import {
   publish,
 } from '../services/publish.js';
 import { AppWriterLink, type WriterContext } from './app-link.js';
+import { EventStream } from './event-stream.js';
 import { OpenStreams } from './open-streams.js';
 import { AppPatternSubscription } from './pattern-subscription.js';
 import { AppSubscription, type SubscriptionContext } from './subscription.js';
@@ -83,6 +86,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   readonly #subscriptions = new Set<AppSubscription>();
   #whenServing: Promise<void>;
   readonly #patternSubscriptions = new Set<Pick<AppPatternSubscription, 'close'>>();
+  readonly #eventStreams = new Set<EventStream>();
   #rejectCalls: (error: HalodError) => void = () => {};
   #hasServed = false;
   #isClosed = false;
@@ -93,7 +97,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     super();
     this.#whenServing = new Promise((resolve, reject) => {
       this.on('state', (state) => {
-        if (state !== 'serving') return;
+        if (state !== 'serving') return this.#closeEventStreams();
         resolve();
         this.#hasServed = true;
         for (const subscription of this.#subscriptions) subscription.attach();
@@ -121,6 +125,11 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     this.#whenServing = Promise.reject(closed);
     this.#whenServing.catch(() => undefined);
     for (const subscription of [...this.#subscriptions, ...this.#patternSubscriptions]) subscription.close();
+    this.#closeEventStreams();
+  }
+
+  #closeEventStreams(): void {
+    for (const stream of this.#eventStreams) stream.close();
   }
 
   /** Calls wait for this, because an app may call the node before its server listens. */
@@ -149,6 +158,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   protected abstract get context(): AppContext;
   abstract readonly options: NodeOptions;
+  abstract get state(): NodeState;
   /** What a node that does not serve yet is waiting for. @internal */
   protected abstract get awaited(): string;
   /** @internal */
@@ -270,7 +280,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    */
   subscribe<D = unknown, const P extends ChannelPattern = ChannelPattern>(
     pattern: P,
-    options?: PatternOptions,
+    options?: PatternOptions & Pick<StartOptions, 'signal'>,
   ): ForPattern<P, AppPatternSubscription<ReceivedFrom<P, D>, ReceivedFrom<P>>>;
   /**
    * Subscribes to one channel. Each message arrives once and in order, whichever node it was published at. Every
@@ -289,27 +299,43 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   ): AppSubscription<ReceivedData<C, D>, ReceivedData<C>>;
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. @internal */
   subscribe(channel: string, options?: StartOptions): AppSubscription;
-  subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
+  subscribe<D>(channel: string | ChannelPattern, options: StartOptions = {}) {
     if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel, options);
-    warnOfMisspellings(Object.keys(options), ['after', 'last', 'state']);
-    const { last, after = 'now' } = options;
-    checkChannel(channel);
-    hintAtPatterns(channel);
-    const start = last === undefined ? after : startWithLast(last);
-    checkPositionTypes(start);
-    parseAfter(start); // throws if it is invalid
+    warnOfMisspellings(Object.keys(options), ['after', 'last', 'state', 'signal']);
     const subscription = new AppSubscription<D>(
       channel,
-      start,
+      checkedStart(channel, options),
       () => this.context,
       (closed) => this.#subscriptions.delete(closed),
       options,
     );
     this.#subscriptions.add(subscription);
-    // a subscription ends with its node, but the caller must have time to listen for that
-    if (this.#isClosed) setImmediate(() => subscription.close());
-    else if (this.#hasServed) subscription.attach();
+    if (this.#closeWith(options.signal, subscription) && this.#hasServed) subscription.attach();
     return subscription;
+  }
+
+  /** Closes the subscription when the signal aborts. Returns false if that has happened, or the node has closed. */
+  #closeWith(signal: AbortSignal | undefined, subscription: EventEmitter & { close(): void }): boolean {
+    const close = (): void => subscription.close();
+    if (this.#isClosed || signal?.aborted) {
+      // the caller must have time to listen for the end
+      setImmediate(close);
+      return false;
+    }
+    signal?.addEventListener('abort', close);
+    subscription.once('close', () => signal?.removeEventListener('abort', close));
+    return true;
+  }
+
+  /** The body of `toEventStream`. @throws HalodError `bad-channel`, `bad-position` @internal */
+  eventStream(channel: string, options: StartOptions, signals: readonly AbortSignal[]): EventStream['body'] {
+    const whenServing = async (): Promise<AppContext> => {
+      await this.#ready;
+      if (this.state !== 'serving') throw plainError(this.state === 'joining' ? 'starting' : 'draining');
+      return this.context;
+    };
+    const host = { whenServing, open: this.#eventStreams };
+    return new EventStream(channel, checkedStart(channel, options), signals, host).body;
   }
 
   /**
@@ -332,7 +358,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return this.groupService.consume(name, reads, handler, options, () => this.#ready);
   }
 
-  #subscribeToPattern<D>(pattern: ChannelPattern, options: PatternOptions): AppPatternSubscription<D> {
+  #subscribeToPattern<D>(pattern: ChannelPattern, { signal, ...options }: StartOptions): AppPatternSubscription<D> {
     const { match } = pattern;
     warnOfIgnoredOptions(pattern, options);
     checkPattern(match);
@@ -340,7 +366,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     if (after !== 'now' && after !== 'start') parsePlace(after); // throws if it is invalid
     const subscription = new AppPatternSubscription<D>(match, options, () => this.#ready.then(() => this.context));
     this.#patternSubscriptions.add(subscription);
-    if (this.#isClosed) setImmediate(() => subscription.close());
+    this.#closeWith(signal, subscription);
     return subscription.once('close', () => this.#patternSubscriptions.delete(subscription));
   }
 
@@ -412,6 +438,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     await this.#ready;
     return this.context.revoker.revoke(tokens);
   }
+}
+
+/** Checks the channel and the start of a subscription, and returns the start. */
+function checkedStart(channel: string, { last, after = 'now' }: StartOptions): After {
+  checkChannel(channel);
+  hintAtPatterns(channel);
+  const start = last === undefined ? after : startWithLast(last);
+  checkPositionTypes(start);
+  parseAfter(start); // throws if it is invalid
+  return start;
 }
 
 /** The core validates the content of a position, but assumes that it is a string. */

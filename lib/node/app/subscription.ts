@@ -12,6 +12,7 @@ import { type Entry, positionAfter } from '../../wire/entry/entry.js';
 import { hasContent } from '../../wire/message-kind.js';
 import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
+import type { StartOptions } from '../../wire/queries.js';
 import type { Stats } from '../process/stats.js';
 import { AppSession, type AppSessionContext } from './app-session.js';
 import { SubscriptionState } from './subscription-state.js';
@@ -75,6 +76,7 @@ export class AppSubscription<T = unknown, Value = unknown>
   readonly #channelState: SubscriptionState | undefined;
   readonly #context: () => SubscriptionContext;
   readonly #onClose: (subscription: AppSubscription) => void;
+  readonly #signal: AbortSignal | undefined;
   #phase: Phase = 'detached';
   #session: AppSession | null = null;
   /** Where to resume: at first the start that the app has chosen, later the position after the newest emitted message. */
@@ -86,13 +88,14 @@ export class AppSubscription<T = unknown, Value = unknown>
     after: After,
     context: () => SubscriptionContext,
     onClose: (subscription: AppSubscription) => void,
-    options: { readonly state?: boolean | undefined } = {},
+    options: Pick<StartOptions, 'state' | 'signal'> = {},
   ) {
     super();
     this.channel = channel;
     this.#after = after;
     this.#context = context;
     this.#onClose = onClose;
+    this.#signal = options.signal;
     this.#channelState = options.state ? this.#followState() : undefined;
     this.state = (this.#channelState?.values ?? new Map()) as ReadonlyMap<string, Value>;
     this.#dispatcher = new Dispatcher({
@@ -153,7 +156,10 @@ export class AppSubscription<T = unknown, Value = unknown>
   async *[Symbol.asyncIterator](): AsyncGenerator<WireMessage<T>, void, undefined> {
     const loop = this.#dispatcher.startLoop();
     if (this.#phase === 'idle') this.#read();
-    yield* loop;
+    for await (const message of loop) {
+      yield message;
+      if (this.#signal?.aborted) return;
+    }
   }
 
   /** If the last `for await` loop has left messages unread (`unclaimed`), nothing more is read until the next listener or loop. */
