@@ -56,7 +56,11 @@ function tokensOf(prompt: string): ReadableStream<string> {
       for await (const part of streamText({ model, prompt, abortSignal: request.signal }).fullStream) {
         // readers get the error's text, and a provider's may name your account
         if (part.type === 'error') throw new Error('the model has failed', { cause: part.error });
-        const isCut = part.type === 'finish' && ['error', 'other', 'interrupted'].includes(part.finishReason);
+        const isCut =
+          part.type === 'finish' &&
+          (part.finishReason === 'other'
+            ? !part.rawFinishReason
+            : ['error', 'interrupted'].includes(part.finishReason));
         if (isCut || part.type === 'abort') throw new Error('the answer was cut off');
         if (part.type === 'text-delta') tokens.enqueue(part.text);
       }
