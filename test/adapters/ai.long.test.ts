@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { Chat } from '@ai-sdk/react';
 import { createUIMessageStream, streamText, type UIMessage, type UIMessageChunk } from 'ai';
 import { MockLanguageModelV3 } from 'ai/test';
@@ -10,11 +11,12 @@ import { transform } from 'esbuild';
 import {
   answerChat,
   chatPrefix,
+  forgetChat,
   HalodChatTransport,
   type HalodChatTransportOptions,
 } from '../../lib/adapters/ai/index.js';
 import { connect, publisher } from '../../lib/client/index.js';
-import { createToken, type GivenOptions } from '../../lib/index.js';
+import { createToken, type GivenOptions, type Node } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
 import { startNode, until } from '../node/running.js';
 
@@ -111,13 +113,13 @@ for (const ending of ENDINGS) {
   const isWhole = ending === 'stop';
   const call = { model: modelThatEnds(ending), prompt: 'Hi', ...(ending === 'hang' && { timeout: 500 }) };
 
-  test(`an answer that ends with ${ending} ${isWhole ? 'is done' : 'fails'}, also after a reload`, async (t) => {
+  test(`an answer that ends with ${ending} ${isWhole ? 'is done' : 'fails'}, and a reload shows its text`, async (t) => {
     const { openTab } = await setUp(t, (abortSignal) => streamText({ ...call, abortSignal }).toUIMessageStream());
     const tab = openTab();
     await tab.sendMessage({ text: 'Hi' });
-    const reloaded = openTab({ messages: isWhole ? [] : tab.messages });
+    const reloaded = openTab();
     await until(() => reloaded.finished.length > 0);
-    for (const { status } of [tab, reloaded]) t.is(status, isWhole ? 'ready' : 'error');
+    t.deepEqual([tab.status, reloaded.status], [isWhole ? 'ready' : 'error', 'ready']);
     t.deepEqual(reloaded.messages, tab.messages);
   });
 
@@ -298,6 +300,120 @@ test.serial('a shutdown that interrupts an answer waits until the app has saved 
   );
   await node.close();
   t.deepEqual(saved, ['Half']);
+});
+
+/** Announces an answer to the question `q`, and writes it as 1.0.0-rc.5 does. The caller ends the returned segment. */
+async function answerLikeRc5(node: Node) {
+  const segment = node.writable(`${chatPrefix(USER)}answer:old:0`).getWriter();
+  const lines = [
+    { type: 'halod-prompt', message: { id: 'q', role: 'user', parts: [{ type: 'text', text: 'Hi' }] } },
+    { type: 'text-start', id: 't' },
+    { type: 'text-delta', id: 't', delta: 'Half' },
+  ];
+  await segment.write(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
+  await node.publish(`${chatPrefix(USER)}chat:one`, {
+    type: 'started',
+    answer: 'old',
+    request: 'r',
+    message: 'q',
+    parts: 1,
+  });
+  return segment;
+}
+
+test('if an answer fails and never settles, only the pages that were open show an error', async (t) => {
+  const { node, openTab } = await setUp(t, wholeAnswer);
+  const segment = await answerLikeRc5(node);
+  const watching = openTab();
+  await until(() => textsOf(watching.messages)[1] === 'Half');
+  await segment.abort(new Error('the server has died'));
+  await until(() => watching.status === 'error');
+
+  const reloaded = openTab();
+  await until(() => reloaded.finished.length > 0);
+  t.deepEqual([reloaded.status, ...textsOf(reloaded.messages)], ['ready', 'Hi', 'Half']);
+});
+
+test('a page that opens after the text of an unsettled answer has expired shows no error', async (t) => {
+  const { node, openTab, login } = await setUp(t, wholeAnswer, { channels: { 'ai:*:answer:*': { history: 0 } } });
+  await (await answerLikeRc5(node)).abort(new Error('the server has died'));
+  const client = login(USER);
+  const subscribe = client.subscribe.bind(client);
+  let hasGap = false;
+  Object.assign(client, {
+    subscribe: (name: string, options: object) => subscribe(name, options).on('gap', () => (hasGap = true)),
+  });
+  const reloaded = openTab({ client });
+  await until(() => hasGap);
+  t.deepEqual([reloaded.status, reloaded.finished], ['ready', []]);
+});
+
+test('after forgetChat, no page catches up on earlier answers, but all get the later ones', async (t) => {
+  const { halod, openTab } = await setUp(t, wholeAnswer);
+  const [asking, hidden] = [openTab(), openTab()];
+  await hidden.sendMessage({ text: 'First' });
+  await until(() => asking.finished.length === 1);
+  hidden.leave();
+  await asking.sendMessage({ text: 'A secret' });
+  await forgetChat(halod, { user: USER, id: 'one' });
+  asking.messages = asking.messages.slice(0, 2);
+  await asking.sendMessage({ text: 'Third' });
+
+  hidden.comeBack();
+  for (const tab of [hidden, openTab({ messages: asking.messages.slice(0, 2) })]) {
+    await until(() => tab.finished.at(-1)?.id === asking.lastMessage!.id);
+    t.deepEqual(textsOf(tab.messages), ['First', 'Half', 'Third', 'Half']);
+    t.is(tab.finished.length, tab === hidden ? 2 : 1);
+  }
+  await t.throwsAsync(forgetChat(halod, { user: USER } as never), { message: /chat's id/ });
+});
+
+test('a page uploads its attachment once and does not download it, while another tab gets it', async (t) => {
+  const { openTab, login, requests } = await setUp(t, wholeAnswer);
+  const photo = { type: 'file', mediaType: 'image/png', url: `data:,${'A'.repeat(600_000)}` } as const;
+  const client = login(USER);
+  const subscribe = client.subscribe.bind(client);
+  let downloaded = '';
+  Object.assign(client, {
+    subscribe: (name: string, options: object) =>
+      subscribe(name, options).on('message', ({ data }) => (downloaded += JSON.stringify(data))),
+  });
+  const other = openTab();
+  const prepareSendMessagesRequest = ({ messages }: { messages: UIMessage[] }) => ({ body: { last: messages.at(-1) } });
+  await openTab({ client, prepareSendMessagesRequest, messageField: 'last' }).sendMessage({ files: [photo] });
+  t.is((requests[0]!.body as string).split(photo.url).length - 1, 1);
+  t.true(downloaded.includes('Half') && !downloaded.includes('AAAAAAAA'));
+  await until(() => other.finished.length > 0);
+  t.true(isDeepStrictEqual(other.messages[0]!.parts, [photo]));
+});
+
+test('a continuation whose route has thrown can be tried again', async (t) => {
+  let calls = 0;
+  const { openTab } = await setUp(t, () => (++calls === 2 ? Promise.reject(new Error('No credit')) : wholeAnswer()));
+  const tab = openTab();
+  await tab.sendMessage({ text: 'Hi' });
+  await tab.sendMessage();
+  t.is(tab.error?.message, 'No credit');
+  // the page does not continue until it has seen that the failed answer is its own
+  for (let i = 0; i < 400 && calls < 3; i++) await sleep(50).then(() => tab.sendMessage());
+  t.deepEqual([tab.status, ...textsOf(tab.messages)], ['ready', 'Hi', 'HalfHalf']);
+});
+
+test("a hook that keeps its functions when the id changes, as Vue's does, starts afresh in the next chat", async (t) => {
+  let answer = () =>
+    new ReadableStream<UIMessageChunk>({ start: (chunks) => chunks.enqueue({ type: 'text-start', id: 't' }) });
+  const { openTab, login, route } = await setUp(t, () => answer());
+  const first = openTab();
+  void first.sendMessage({ text: 'Hi' });
+  await until(() => first.status === 'streaming');
+  first.leave();
+
+  answer = wholeAnswer;
+  const transport = new HalodChatTransport({ client: login(USER), fetch: route });
+  const next = Object.assign(new Chat({ id: 'two', transport }), { stop: first.stop });
+  t.teardown(transport.follow(next));
+  await next.sendMessage({ text: 'Hi' });
+  t.deepEqual([next.status, ...textsOf(next.messages)], ['ready', 'Hi', 'Half']);
 });
 
 test('a request that arrives twice calls the model once', async (t) => {

@@ -69,7 +69,7 @@ test("the manual's recipe erases the AI chats of one user", async (t) => {
   await new Function('node', 'chatPrefix', `return (async () => { ${recipe} })()`)(node, chatPrefix);
   for (const user of users) {
     const { channels } = await node.channels({ match: `${chatPrefix(user)}*` });
-    t.is(channels.filter(({ messages }) => messages > 0).length, user === 'alice' ? 0 : 3, user);
+    t.is(channels.filter(({ messages }) => messages > 0).length, user === 'alice' ? 0 : 4, user);
   }
 });
 

@@ -9,6 +9,7 @@ import {
   type ChatRequest,
   chatChannel,
   codeOf,
+  STOPPED,
   segmentChannel,
   turnChannel,
 } from './format.js';
@@ -24,9 +25,6 @@ export interface AnswerOptions {
   readonly waitUntil?: ((ended: Promise<void>) => void) | undefined;
 }
 
-/** If a provider's response just ends, the SDK reports `other` or `interrupted`. */
-const CUT_REASONS: readonly unknown[] = ['error', 'other', 'interrupted'];
-
 /**
  * Answers a request of `HalodChatTransport` through a node or a publisher. It resolves once the answer has started, and your
  * route then responds with any status of success. The answer continues without the request.
@@ -40,7 +38,7 @@ export async function answerChat(
   { user, body, waitUntil }: AnswerOptions,
   generate: (abortSignal: AbortSignal) => ReadableStream<UIMessageChunk> | PromiseLike<ReadableStream<UIMessageChunk>>,
 ): Promise<void> {
-  if (typeof user !== 'string' || user === '') throw new TypeError('answerChat needs the name of a logged-in user');
+  if (!isName(user)) throw new TypeError('answerChat needs the name of a logged-in user');
   const { id, chat, turn, parent, message, question } = requestIn(body);
   const answer = generateId();
   const publish = (event: ChatEvent, options = {}) => halod.publish(chatChannel(user, chat), event, options);
@@ -48,38 +46,40 @@ export async function answerChat(
   const queue = new LineQueue();
   let wasStopped = false;
   const writer = new AnswerWriter(
+    { type: 'halod-prompt', parent, message, question },
     (index) => halod.writable(segmentChannel(user, answer, index)).getWriter(),
     (error) => {
       wasStopped ||= codeOf(error) === 'ended';
-      queue.fail(error);
+      queue.fail(wasStopped ? new Error(STOPPED) : error);
       model.abort();
     },
   );
 
   let chunks: ReadableStreamDefaultReader<UIMessageChunk>;
-  let written: Promise<void>;
+  let written: Promise<void> | undefined;
   try {
-    await writer.startSegment();
+    await writer.open();
     const started = { type: 'started', answer, request: id, message: message.id, parts: message.parts.length } as const;
     if (!(await claim(halod, turnChannel(user, turn))))
       return await writer.abort(new Error('another request was first'));
-    await publish({ ...started, parent }, { id: turn });
-    queue.push({ type: 'halod-prompt', parent, message, question });
+    await publish({ ...started, parent, promptSegments: writer.promptSegments }, { id: turn });
     written = writer.writeAll(queue);
     chunks = (await generate(model.signal)).getReader();
   } catch (error) {
-    await writer.abort(new Error('the answer could not be started'));
+    const failure = new Error('the answer could not be started');
+    queue.fail(failure);
+    await (written ?? writer.abort(failure));
     if (wasStopped) return;
     throw error;
   }
 
-  const copied = copy(chunks, queue, message.role === 'assistant' ? message.id : answer);
+  const copied = copy(chunks, queue, message.role === 'assistant' ? undefined : answer);
   // not `ended`, because an interrupted writer fails only after the node has closed
   if ('openStreams' in halod) halod.openStreams.addSource(copied, () => model.abort());
   const finish = async (): Promise<void> => {
     const isComplete = await copied;
     // without this event, a reloaded page merely replays an answer that it already has
-    if (wasStopped || isComplete) await publish({ type: 'settled', answer }).catch(() => undefined);
+    await publish({ type: 'settled', answer }).catch(() => undefined);
     if (isComplete) queue.push({ type: 'halod-end' });
     else queue.fail(new Error('the answer was cut off'));
     await written;
@@ -87,6 +87,21 @@ export async function answerChat(
   const ended = finish();
   waitUntil?.(ended);
 }
+
+/**
+ * Keeps pages from catching up on a chat's answers so far. Call it when you delete the chat, or some of its messages, from
+ * your database. The chat's id can be used again. Open pages keep their messages, and the nodes keep the text until it expires.
+ * @throws TypeError if there is no user or no chat
+ */
+export async function forgetChat(
+  halod: Node | Publisher,
+  { user, id }: { readonly user: string; readonly id: string },
+): Promise<void> {
+  if (!isName(user) || !isName(id)) throw new TypeError("forgetChat needs the user's name and the chat's id");
+  await halod.publish(chatChannel(user, id), { type: 'forgotten' } satisfies ChatEvent);
+}
+
+const isName = (value: unknown): boolean => typeof value === 'string' && value !== '';
 
 /** Only one caller can end a channel. Unlike a key with `ifAbsent`, the end expires with the history. */
 async function claim(halod: Node | Publisher, channel: string): Promise<boolean> {
@@ -100,42 +115,56 @@ async function claim(halod: Node | Publisher, channel: string): Promise<boolean>
 }
 
 function requestIn(body: unknown): ChatRequest & Pick<AnswerPrompt, 'message' | 'question'> {
-  const { halod, messages } = (body ?? {}) as { halod?: ChatRequest; messages?: unknown };
-  const sent: UIMessage[] = Array.isArray(messages) ? messages : [];
-  const message = halod?.message ?? sent.at(-1);
-  const question = message?.role === 'assistant' && !halod?.message ? sent.at(-2) : undefined;
+  const { halod, ...fields } = (body ?? {}) as { halod?: ChatRequest; [field: string]: unknown };
+  const sent = [halod?.message ?? fields[halod?.messageField ?? 'messages']].flat() as (UIMessage | undefined)[];
+  const message = sent.at(-1);
+  const question = message?.role === 'assistant' ? sent.at(-2) : undefined;
   const hasIds = [halod?.id, halod?.chat, halod?.turn, message?.id].every((id) => typeof id === 'string');
   if (halod && hasIds && Array.isArray(message?.parts)) return { ...halod, message, question };
   throw new TypeError('answerChat needs the whole parsed body of a request from HalodChatTransport');
 }
 
+/** Whether the SDK shows the assistant's message once it has this chunk. */
+function showsMessage(chunk: UIMessageChunk): boolean {
+  if (chunk.type === 'start' || chunk.type === 'finish') return (chunk.messageMetadata ?? null) !== null;
+  return !/^(?:error|abort|.*-step)$/.test(chunk.type) && !('transient' in chunk && chunk.transient);
+}
+
 /**
- * Resolves with whether the answer is complete. It reads to the end even after a stop, because that is when the SDK calls
- * the app's `onFinish`.
+ * Resolves with false if the answer is certainly incomplete. It reads to the end even after a stop, because that is when the
+ * SDK calls the app's `onFinish`. A new message gets `newId` if the stream gives it none, or each tab would make up its own.
  */
 async function copy(
   chunks: ReadableStreamDefaultReader<UIMessageChunk>,
   queue: LineQueue,
-  defaultId: string,
+  newId: string | undefined,
 ): Promise<boolean> {
-  let messageId = defaultId;
-  let lacksFinish = false;
-  let openParts = 0;
+  let hasId = newId === undefined;
+  let lacksReason = false;
+  let isInText = false;
   let isCut = false;
   try {
     for (;;) {
-      const { done, value: chunk } = await chunks.read();
-      // the SDK does not require `finish`, so its absence counts only in the middle of a text
-      if (done) return !isCut && !(lacksFinish && openParts > 0);
-      if (chunk.type === 'start' || chunk.type === 'finish') lacksFinish = chunk.type === 'start';
-      if (chunk.type === 'text-start' || chunk.type === 'reasoning-start') openParts++;
-      if (chunk.type === 'text-end' || chunk.type === 'reasoning-end') openParts--;
-      if (chunk.type === 'abort' || chunk.type === 'error') isCut = true;
-      if (chunk.type === 'finish' && CUT_REASONS.includes(chunk.finishReason)) isCut = true;
-      // without an id, each tab would make up its own
-      if (chunk.type === 'start') messageId = chunk.messageId || messageId;
+      const { done, value } = await chunks.read();
+      // The SDK does not require `finish`, and its reason `other` may stand for a provider's own word, such as `eos`.
+      // Both therefore count as a cut only in the middle of a text.
+      if (done) return !isCut && !(lacksReason && isInText);
       // the chunk is copied because the SDK and tools may change it while it waits
-      queue.push(chunk.type === 'start' ? { ...chunk, messageId } : JSON.parse(JSON.stringify(chunk)));
+      const chunk: UIMessageChunk = JSON.parse(JSON.stringify(value));
+      const reason: string | undefined = chunk.type === 'finish' ? chunk.finishReason : undefined;
+      if (chunk.type === 'start' || chunk.type === 'finish') lacksReason = chunk.type === 'start' || reason === 'other';
+      if (/^(?:text|reasoning)-(?:start|delta|end)$/.test(chunk.type)) isInText = !chunk.type.endsWith('-end');
+      if (chunk.type === 'abort' || chunk.type === 'error' || reason === 'error' || reason === 'interrupted')
+        isCut = true;
+
+      if (chunk.type === 'start' && chunk.messageId) hasId = true;
+      else if (chunk.type === 'start') delete chunk.messageId;
+      // the SDK adds the message as soon as it has an id, so an earlier id would leave it empty if the model fails
+      if (!hasId && showsMessage(chunk)) {
+        queue.push({ type: 'start', messageId: newId! });
+        hasId = true;
+      }
+      queue.push(chunk);
     }
   } catch (error) {
     // users do not get this error, because a provider's text may name the app's account

@@ -1,12 +1,24 @@
 /** Reads the lines of an answer from its segments, and stops the answer. */
 import type { Client, Subscription } from '../../client/browser.js';
-import { type AnswerLine, codeOf, segmentChannel } from './format.js';
+import { type AnswerLine, type AnswerStarted, codeOf, STOPPED, segmentChannel } from './format.js';
 import { LineQueue } from './line-queue.js';
-
-const STOPPED = 'stopped';
 
 /** The SDK treats an error with this name like its own stop: it shows no error, and does not continue automatically. */
 export const abortError = (): Error => Object.assign(new Error('the answer was stopped'), { name: 'AbortError' });
+
+/** Whether an answer has failed, was stopped, or has expired. If the nodes cannot say, reading the answer will show. */
+export async function isBrokenOff(client: Client, user: string, started: AnswerStarted): Promise<boolean> {
+  try {
+    for (let segment = started.promptSegments ?? 0; ; segment++) {
+      const channel = segmentChannel(user, started.answer, segment);
+      const [last] = (await client.history(channel, { limit: 1 })).messages;
+      if (!last) return (await client.history(channel, { after: 'start', limit: 1 })).gap;
+      if (last.end !== true) return last.end === 'error';
+    }
+  } catch {
+    return false;
+  }
+}
 
 export class AnswerReader {
   readonly answer: string;
@@ -15,11 +27,12 @@ export class AnswerReader {
   readonly #user: string;
   readonly #queue = new LineQueue();
   #subscription: Subscription | undefined;
-  #segment = 0;
+  #segment: number;
   #partialLine = '';
   #isClosed = false;
 
-  constructor(client: Client, user: string, answer: string) {
+  constructor(client: Client, user: string, answer: string, firstSegment: number) {
+    this.#segment = firstSegment;
     this.#client = client;
     this.#user = user;
     this.answer = answer;

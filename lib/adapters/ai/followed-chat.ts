@@ -6,9 +6,9 @@
  */
 import { generateId, type UIMessage, type UIMessageChunk } from 'ai';
 import type { Client, History, Subscription } from '../../client/browser.js';
-import { AnswerReader, abortError } from './answer-reader.js';
+import { AnswerReader, abortError, isBrokenOff } from './answer-reader.js';
 import { type AnswerPrompt, type AnswerStarted, type ChatEvent, type ChatRequest, chatChannel } from './format.js';
-import { type Bookmark, missedOnOpening, missedSince } from './missed-answers.js';
+import { type Bookmark, missedOnOpening, missedSince, rememberedIn } from './missed-answers.js';
 import { checkPrivacy } from './privacy.js';
 
 export interface ChatPorts {
@@ -27,6 +27,12 @@ interface Sending {
 
 type Post = (request: ChatRequest) => Promise<void>;
 
+/**
+ * Why a page shows an answer that it has not asked for: the answer is `running`, was `missed` while the page was hidden, or
+ * was `over` before the page opened. An answer that is over gives no error, because a reload clears errors with the SDK too.
+ */
+type Occasion = 'running' | 'missed' | 'over';
+
 const CONNECT_TIMEOUT_MS = 30_000;
 const RETRY_MS = 1_000;
 const RECENT_EVENTS = 20;
@@ -41,9 +47,10 @@ export class FollowedChat {
   readonly #loaded: Promise<void>;
   readonly #readers = new Set<AnswerReader>();
   /** Other tabs' answers on their way through the SDK, by the metadata of the request that they stand in for. */
-  readonly #supplied = new Map<unknown, AnswerReader>();
+  readonly #supplied = new Map<unknown, { reader: AnswerReader; occasion: Occasion }>();
   /** One promise for each answer that the SDK is waiting for or reading. */
   readonly #busy = new Set<Promise<void>>();
+  readonly #ownRequests = new Set<string>();
   readonly #ownAnswers = new Set<string>();
   /** The announced answers that have not been shown or skipped yet, oldest first. */
   readonly #waiting: string[] = [];
@@ -65,6 +72,10 @@ export class FollowedChat {
     this.#loaded.catch((error) => this.#warn(error));
   }
 
+  get #channel(): string {
+    return chatChannel(this.#user, this.#chat.id);
+  }
+
   /** Leaves the answers running. */
   close(): void {
     this.#isClosed = true;
@@ -78,7 +89,7 @@ export class FollowedChat {
     const supplied = this.#supplied.get(metadata);
     this.#supplied.delete(metadata);
     const opened = supplied
-      ? Promise.resolve(supplied)
+      ? Promise.resolve(supplied.reader)
       : this.#ask(messages, (request) => (wasStopped ? Promise.reject(abortError()) : post(request)));
     opened.then(
       ({ answer }) => this.#mark(answer, true),
@@ -100,11 +111,16 @@ export class FollowedChat {
     this.#busy.add(busy);
     if (abortSignal?.aborted) end();
     abortSignal?.addEventListener('abort', end);
-    return chunksOf(opened, end);
+    return chunksOf(opened, supplied?.occasion === 'over', end);
   }
 
   #mark(answer: string | undefined, isPartial: boolean): void {
-    this.#bookmark = { user: this.#user, answer, isPartial };
+    this.#bookmark = { channel: this.#channel, answer, isPartial };
+  }
+
+  #skip(answer: string | undefined): void {
+    this.#lastAnswer = answer;
+    this.#mark(answer, false);
   }
 
   async #ask(messages: readonly UIMessage[], post: Post): Promise<AnswerReader> {
@@ -119,12 +135,13 @@ export class FollowedChat {
     if (message?.role === 'assistant' && isBehind) throw abortError();
     const id = generateId();
     const turn = (message?.role === 'assistant' && this.#lastAnswer) || id;
+    this.#ownRequests.add(id);
     await post({ id, chat: this.#chat.id, turn, parent, message });
     const event = await this.#announcementOf(turn);
     // another tab was first, and its answer is shown next, with its results of the tools
     if (event.request !== id) throw abortError();
     this.#ownAnswers.add(event.answer);
-    return this.#read(event.answer);
+    return this.#read(event.answer, event.promptSegments);
   }
 
   /** If another request has claimed the turn, its server may need a moment to announce the answer, or may have died. */
@@ -144,21 +161,23 @@ export class FollowedChat {
     this.#user = this.#client.user ?? '';
     if (this.#user === '') throw new Error('a chat needs a halod client with a logged-in user');
     const { messages, position } = await this.#recentEvents(MISSED_EVENTS_MAX);
-    if (this.#isClosed) return;
     const events = messages.map(({ data }) => data);
-    const bookmark = this.#bookmark?.user === this.#user ? this.#bookmark : undefined;
+    const started = rememberedIn(events);
+    const newest = started.at(-1);
+    const isSettled = events.some((event) => event.type === 'settled' && event.answer === newest?.answer);
+    const isRunning = !!newest && !isSettled && !(await isBrokenOff(this.#client, this.#user, newest));
+    if (this.#isClosed) return;
+    const bookmark = this.#bookmark?.channel === this.#channel ? this.#bookmark : undefined;
     const shown = this.#chat.messages();
-    const missed = bookmark ? missedSince(bookmark, events, shown) : missedOnOpening(events, shown);
+    const missed = bookmark ? missedSince(bookmark, started, shown) : missedOnOpening(started, isRunning, shown);
     if (!missed) return this.#showOutdated();
-    for (const { answer } of missed) this.#enqueue(answer, bookmark !== undefined);
-    if (missed.length === 0) {
-      this.#lastAnswer = events.filter(({ type }) => type === 'started').at(-1)?.answer;
-      this.#mark(this.#lastAnswer, false);
-    }
+    for (const each of missed)
+      this.#enqueue(each, bookmark ? 'missed' : isRunning && each === newest ? 'running' : 'over');
+    if (missed.length === 0) this.#skip(events.filter((event) => event.type === 'started').at(-1)?.answer);
     this.#subscription = this.#client
-      .subscribe<ChatEvent>(chatChannel(this.#user, this.#chat.id), { after: position })
+      .subscribe<ChatEvent>(this.#channel, { after: position })
       .on('message', ({ user, data }) => {
-        if (!user && data.type === 'started') this.#enqueue(data.answer);
+        if (!user && data.type === 'started') this.#enqueue(data, 'running');
       });
   }
 
@@ -171,7 +190,7 @@ export class FollowedChat {
   async #recentEvents(limit = RECENT_EVENTS): Promise<History<ChatEvent>> {
     for (;;) {
       try {
-        const page = await this.#client.history<ChatEvent>(chatChannel(this.#user, this.#chat.id), { limit });
+        const page = await this.#client.history<ChatEvent>(this.#channel, { limit });
         return { ...page, messages: page.messages.filter(({ user }) => !user) };
       } catch (error) {
         if (!(error as { retry?: boolean }).retry || this.#isClosed) throw error;
@@ -181,38 +200,45 @@ export class FollowedChat {
     }
   }
 
-  #enqueue(answer: string, isRequired = false): void {
-    this.#waiting.push(answer);
+  #enqueue(started: AnswerStarted, occasion: Occasion): void {
+    this.#waiting.push(started.answer);
     this.#shown = this.#shown
-      .then(() => this.#show(answer, isRequired))
+      .then(() => this.#show(started, occasion))
       .catch((error) => this.#warn(error))
       .finally(() => this.#waiting.shift());
   }
 
-  async #show(answer: string, isRequired: boolean): Promise<void> {
+  async #show(started: AnswerStarted, occasion: Occasion): Promise<void> {
     // this page's own later question replaces the answer in the other tabs too
     const isWanted = (): boolean =>
       !this.#isClosed && !this.#isOutdated && !this.#waiting.some((each) => this.#ownAnswers.has(each));
     await Promise.all(this.#busy);
     if (!isWanted()) return;
-    const reader = this.#read(answer);
+    // the page has already shown the error with which the route responded
+    if (this.#ownRequests.has(started.request) && (await isBrokenOff(this.#client, this.#user, started)))
+      return this.#skip(started.answer);
+    const reader = this.#read(started.answer);
     // if there is no prompt, the SDK gets the same error from the reader
     const prompt = (await reader.next().catch(() => undefined)) as AnswerPrompt | undefined;
     // a tool may still be running for the previous answer, and must not continue it
     if (this.#busy.size === 0 && isWanted()) await this.#chat.stop();
     if (this.#busy.size > 0 || !isWanted()) {
       this.#release(reader);
-      return this.#show(answer, isRequired);
+      return this.#show(started, occasion);
+    }
+    if (!prompt && occasion === 'over') {
+      this.#release(reader);
+      return this.#skip(started.answer);
     }
     const metadata = {};
-    this.#supplied.set(metadata, reader);
+    this.#supplied.set(metadata, { reader, occasion });
     if (prompt) this.#chat.setMessages(messagesBefore(this.#chat.messages(), prompt));
     await this.#chat.send(prompt?.message, metadata);
-    if (isRequired && reader.hasGap && !this.#isClosed) this.#showOutdated();
+    if (occasion === 'missed' && reader.hasGap && !this.#isClosed) this.#showOutdated();
   }
 
-  #read(answer: string): AnswerReader {
-    const reader = new AnswerReader(this.#client, this.#user, answer);
+  #read(answer: string, firstSegment = 0): AnswerReader {
+    const reader = new AnswerReader(this.#client, this.#user, answer, firstSegment);
     this.#readers.add(reader);
     if (this.#isClosed) reader.close();
     return reader;
@@ -228,15 +254,20 @@ export class FollowedChat {
   }
 }
 
-function chunksOf(opened: Promise<AnswerReader>, onEnd: () => void): ReadableStream<UIMessageChunk> {
+function chunksOf(
+  opened: Promise<AnswerReader>,
+  hidesErrors: boolean,
+  onEnd: () => void,
+): ReadableStream<UIMessageChunk> {
   const pull = async (controller: ReadableStreamDefaultController<UIMessageChunk>): Promise<void> => {
     try {
       const line = await (await opened).next();
       if (line.type === 'halod-prompt') return await pull(controller);
+      if (line.type === 'error' && hidesErrors) throw abortError();
       if (line.type !== 'halod-end') return controller.enqueue(line);
       controller.close();
     } catch (error) {
-      controller.error(error);
+      controller.error(hidesErrors ? abortError() : error);
     }
     onEnd();
   };
@@ -246,6 +277,7 @@ function chunksOf(opened: Promise<AnswerReader>, onEnd: () => void): ReadableStr
 
 /** Leaves out what the other tab has edited, regenerated or removed. */
 function messagesBefore(messages: UIMessage[], { message, parent, question }: AnswerPrompt): UIMessage[] {
+  if (parent === undefined) return [];
   const end = messages.findIndex(({ id }, i) => id === message.id || (i > 0 && messages[i - 1]!.id === parent));
   if (end >= 0) return messages.slice(0, end);
   return question && messages.at(-1)?.id !== question.id ? [...messages, question] : messages;

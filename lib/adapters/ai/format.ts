@@ -2,7 +2,8 @@
  * What pages and servers agree on. They may run different releases, so only add to it.
  *
  * A chat's channel has a `ChatEvent` for the start and the end of each answer. An answer is text with one `AnswerLine` of JSON
- * on each line. It fills a series of channels, its segments, so that it can exceed the history limits of one channel.
+ * on each line. It fills a series of channels, its segments, so that it can exceed the history limits of one channel. The
+ * prompt has segments of its own, which the asking page skips.
  *
  * Nodes count these channels as their user's memory, and recognize them by their names (core/log/storage/accounts.ts).
  */
@@ -16,8 +17,9 @@ export interface ChatRequest {
   readonly turn: string;
   /** The id of the message before the last one. */
   readonly parent?: string | undefined;
-  /** The last message, unless the body's `messages` end with it. */
+  /** The last message, unless the body has it in `messageField`, or at the end of `messages`. */
   readonly message?: UIMessage | undefined;
+  readonly messageField?: string | undefined;
 }
 
 export interface AnswerStarted {
@@ -29,10 +31,21 @@ export interface AnswerStarted {
   readonly parts: number;
   /** The id of the message before that one. */
   readonly parent?: string | undefined;
+  /** How many segments hold only the prompt. 1.0.0-rc.5 does not send it. */
+  readonly promptSegments?: number;
 }
 
-/** `settled` means finished or stopped. A failed answer never settles, so a reloaded page replays it and shows the error. */
-export type ChatEvent = AnswerStarted | { readonly type: 'settled'; readonly answer: string };
+/**
+ * `settled` means that an answer has ended in any way. It is missing if the server has died, or if an answer of 1.0.0-rc.5
+ * has failed. After `forgotten`, pages no longer catch up on earlier answers.
+ */
+export type ChatEvent =
+  | AnswerStarted
+  | { readonly type: 'settled'; readonly answer: string }
+  | { readonly type: 'forgotten' };
+
+/** The text of the error with which a stop ends a segment. */
+export const STOPPED = 'stopped';
 
 /** The first line of an answer: the user's question, or the assistant's message with the results of the page's tools. */
 export interface AnswerPrompt {

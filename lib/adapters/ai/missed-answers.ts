@@ -4,19 +4,28 @@ import type { AnswerStarted, ChatEvent } from './format.js';
 
 /** How far a page has followed a chat. Its messages cannot tell, because a part of an answer may look like a whole one. */
 export interface Bookmark {
-  readonly user: string;
+  /** The chat's channel, which also names the user. */
+  readonly channel: string;
   /** The last answer that the page has begun to show. */
   readonly answer: string | undefined;
   readonly isPartial: boolean;
 }
 
+/** Returns the answers that the app has not asked to forget. */
+export function rememberedIn(events: readonly ChatEvent[]): AnswerStarted[] {
+  const start = events.map(({ type }) => type).lastIndexOf('forgotten') + 1;
+  return events.slice(start).filter((event) => event.type === 'started');
+}
+
 /** For a page with messages from the app's database, or from a router's cache, which may be several answers behind. */
-export function missedOnOpening(events: readonly ChatEvent[], messages: readonly UIMessage[]): AnswerStarted[] {
-  const started = events.filter((event) => event.type === 'started');
+export function missedOnOpening(
+  started: AnswerStarted[],
+  isRunning: boolean,
+  messages: readonly UIMessage[],
+): AnswerStarted[] {
   const newest = started.at(-1);
   if (!newest) return [];
-  const isSettled = events.some(({ type, answer }) => type === 'settled' && answer === newest.answer);
-  if (hasAnswer(messages, newest)) return isSettled ? [] : [newest];
+  if (hasAnswer(messages, newest)) return isRunning ? [newest] : [];
   const last = messages.at(-1);
   const next = last && started.filter(({ parent, message }) => parent === last.id || message === last.id).at(-1);
   return started.slice(started.indexOf(next ?? newest));
@@ -25,10 +34,9 @@ export function missedOnOpening(events: readonly ChatEvent[], messages: readonly
 /** For a page that has kept its messages while it was hidden. Returns `undefined` if the events do not reach back to them. */
 export function missedSince(
   { answer, isPartial }: Bookmark,
-  events: readonly ChatEvent[],
+  started: AnswerStarted[],
   messages: readonly UIMessage[],
 ): AnswerStarted[] | undefined {
-  const started = events.filter((event) => event.type === 'started');
   const index = started.findIndex((event) => event.answer === answer);
   if (index >= 0) return started.slice(isPartial ? index : index + 1);
   const parent = started[0]?.parent;

@@ -15,7 +15,15 @@ import type { ChatRequest } from './format.js';
 export type HalodChatTransportOptions<M extends UIMessage = UIMessage> = HttpChatTransportInitOptions<M> & {
   /** The page's client, which must have a logged-in user. */
   readonly client: Client;
+  /**
+   * The field of the body in which your `prepareSendMessagesRequest` puts the last message, such as `message`. The default
+   * is `messages`. Unless that field is the last message or ends with it, the transport adds a copy for the other tabs.
+   */
+  readonly messageField?: string | undefined;
 };
+
+/** Vue's `useChat` returns refs. */
+type MaybeRefs<T> = { [K in keyof T]: T[K] | { value: T[K] } };
 
 /** The chats belong to the client, because apps often create a new transport in each render. */
 const followed = new WeakMap<Client, Map<string, FollowedChat>>();
@@ -53,12 +61,13 @@ export class HalodChatTransport<M extends UIMessage = UIMessage> implements Chat
    * result of `useChat` or with a `Chat`. The returned function ends this, and leaves the answer running.
    */
   follow(
-    chat: Pick<AbstractChat<M>, 'id' | 'messages' | 'sendMessage' | 'stop'> & {
-      setMessages?: (update: (messages: M[]) => M[]) => void;
-    },
+    chat: Pick<AbstractChat<M>, 'sendMessage' | 'stop'> &
+      MaybeRefs<Pick<AbstractChat<M>, 'id' | 'messages'>> & {
+        setMessages?: (update: (messages: M[]) => M[]) => void;
+      },
   ): () => void {
     const { client } = this.#options;
-    const { id } = chat;
+    const id = typeof chat.id === 'string' ? chat.id : chat.id.value;
     const chats = followed.get(client) ?? new Map<string, FollowedChat>();
     followed.set(client, chats);
     const ports: ChatPorts = {
@@ -67,11 +76,12 @@ export class HalodChatTransport<M extends UIMessage = UIMessage> implements Chat
         // the hook's `messages` are those of one render
         let { messages } = chat;
         chat.setMessages?.((current) => (messages = current));
-        return messages;
+        return Array.isArray(messages) ? messages : messages.value;
       },
       setMessages: (messages: M[]) => {
         if (chat.setMessages) chat.setMessages(() => messages);
-        else chat.messages = messages;
+        else if (Array.isArray(chat.messages)) chat.messages = messages;
+        else chat.messages.value = messages;
       },
       send: (message, metadata) => chat.sendMessage(message as Parameters<typeof chat.sendMessage>[0], { metadata }),
       stop: () => chat.stop(),
@@ -93,7 +103,7 @@ export class HalodChatTransport<M extends UIMessage = UIMessage> implements Chat
     // an effect that sends a message may run just before the one that calls `follow`
     await Promise.resolve();
     const chat = followed.get(this.#options.client)?.get(options.chatId);
-    if (!chat) throw new Error('the chat is not followed; add useEffect(() => transport.follow(chat), [chat.id])');
+    if (!chat) throw new Error('the chat is not followed; call transport.follow(chat) in an effect');
     return chat.send(options, async (request) => {
       const fetch: typeof globalThis.fetch = (url, init) => this.#post(url, init!, request);
       // a stop does not abort the request, because only its result tells which answer to stop
@@ -107,11 +117,11 @@ export class HalodChatTransport<M extends UIMessage = UIMessage> implements Chat
   }
 
   async #post(url: Parameters<typeof fetch>[0], init: RequestInit, request: ChatRequest): Promise<Response> {
-    const { fetch = globalThis.fetch } = this.#options;
-    const body = JSON.parse(init.body as string) as { messages?: unknown };
-    const isIncluded =
-      Array.isArray(body.messages) && JSON.stringify(body.messages.at(-1)) === JSON.stringify(request.message);
-    const halod = isIncluded ? { ...request, message: undefined } : request;
+    const { fetch = globalThis.fetch, messageField } = this.#options;
+    const body = JSON.parse(init.body as string) as Record<string, unknown>;
+    const last = [body[messageField ?? 'messages']].flat().at(-1);
+    const isIncluded = JSON.stringify(last) === JSON.stringify(request.message);
+    const halod = isIncluded ? { ...request, message: undefined, messageField } : request;
     const response = await fetch(url, { ...init, body: JSON.stringify({ ...body, halod }) });
     // the SDK insists on a body, which the route need not send
     return response.ok ? new Response('\n') : response;
