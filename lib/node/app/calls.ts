@@ -298,7 +298,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     options?: StartOptions,
   ): AppSubscription<ReceivedData<C, D>, ReceivedData<C>>;
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. @internal */
-  subscribe(channel: string, options?: StartOptions): AppSubscription;
+  subscribe(channel: string, options?: Omit<StartOptions, 'signal'>): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: StartOptions = {}) {
     if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel, options);
     warnOfMisspellings(Object.keys(options), ['after', 'last', 'state', 'signal']);
