@@ -11,7 +11,7 @@ type Direction = 'in' | 'out';
 const PUBLIC_OF_CORE = new Set(['id', 'state', 'cluster', 'locate']);
 /** Members of exported classes that only halod itself calls. */
 const INTERNAL: Readonly<Record<string, readonly string[]>> = {
-  Node: ['endDrainAfter', 'eventStream'],
+  Node: ['endDrainAfter', 'eventStream', 'refuseClients'],
   AppSubscription: ['attach'],
   Subscription: [
     'deliver',
