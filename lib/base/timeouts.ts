@@ -6,6 +6,8 @@ export const TIMEOUTS = {
   // the app
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
+  /** A client waits this long for its turn while the app answers about others, and is then told when to come back. */
+  appLineMs: 25_000,
   /** A message with a `seq` that waits longer while the app checks earlier ones is refused with `too-many`, and the client retries. */
   appTurnMs: 2_000,
   /** A message to a user's own channel is `unreached` if no connection of the user has received it within this time. */
@@ -110,3 +112,9 @@ export const TIMEOUTS = {
   /** A stopping node sends its last webhooks until this long after `--drain-timeout`. */
   lastWebhooksMs: 9_000,
 } as const;
+
+/**
+ * A node queues about this many new clients in the time in which it serves one. So a crowd that arrives within `spreadMs` may
+ * take this many times as long to be served.
+ */
+export const ARRIVALS_PER_SERVED = 4;

@@ -275,8 +275,11 @@ export type ServerMessage =
       count: number;
       anonymous: number;
     }
-  /** `removed`: the subscription ends only because the app no longer chooses the channel, which is not a failure. */
-  | { type: 'error'; ref?: number; channel?: string; error: ErrorBody; removed?: true }
+  /**
+   * `removed`: the subscription ends only because the app no longer chooses the channel, which is not a failure.
+   * `retryAfterMs`: the node is busy and closes the connection; wait this long before the next one.
+   */
+  | { type: 'error'; ref?: number; channel?: string; error: ErrorBody; removed?: true; retryAfterMs?: number }
   /** After `afterMs`, open a connection to `url`. Resume there and close this one within another `deadlineMs`. */
   | { type: 'move'; url: string; afterMs: number; deadlineMs: number }
   /** Replaces `next` and `spreadMs` of `connected`. */

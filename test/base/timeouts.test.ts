@@ -19,6 +19,7 @@ type Rule = readonly [rule: string, shorterMs: number, longerMs: number];
 
 const RULES: readonly Rule[] = [
   ['the slowest hook answers before the client sends the message again', T.appTurnMs + T.appAnswerMs, T.answerMs],
+  ['a client is told when to come back before it gives up', T.appLineMs, T.connectMs],
   ['an owner answers before the forwarding node gives up', T.commitMs, T.routeMs],
   ['a node answers a publish before the client sends it again', T.routeMs, T.answerMs],
   ['a node answers a publish before a command gives up', T.routeMs, REQUEST_TIMEOUT_MS],

@@ -59,6 +59,8 @@ export class ConnectionManager {
   /** Set while the client finds out whether its current cookies still identify this user. */
   #doubtedUser: string | undefined;
   #mayDoubtAt = 0;
+  /** Until this time, the client waits for a socket to open, because it may be in a node's waiting line. */
+  #patientUntil = 0;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, core: ManagedCore) {
     this.#relay = options.relay ?? false;
@@ -89,6 +91,7 @@ export class ConnectionManager {
     c.onConnected(m, now);
     if (wasReady) return this.#onNodeChange(c, m);
     this.#previous = c;
+    this.#patientUntil = 0;
     this.#nodeSelector.setFallbacks(m.next);
     this.#nodeSelector.allow(c.url);
     this.#core.onReady(c, m.user);
@@ -217,7 +220,8 @@ export class ConnectionManager {
     const waitMs = wasReady
       ? this.#nodeSelector.backoffAfterLoss(wasStable, c.spreadMs, isNodeGone)
       : this.#nodeSelector.backoffAfterFailure(isNodeGone);
-    this.#connectAt = now + (reaction === 'elsewhere' && wasStable ? 0 : waitMs);
+    this.#connectAt = now + (reaction === 'elsewhere' && wasStable ? 0 : Math.max(waitMs, c.retryAfterMs));
+    if (wasReady) this.#patientUntil = this.#connectAt + this.#nodeSelector.patienceMs(c.spreadMs, isSilent);
     this.#plannedMove = null;
     const what = c.phase === 'opening' ? `no connection to ${c.url}` : 'the connection was lost';
     const why = code === CLOSED_ABNORMALLY ? reason || 'network error' : `${code}${reason && `: ${reason}`}`;
@@ -231,6 +235,7 @@ export class ConnectionManager {
   check(hasNetworkChanged: boolean, now: number): void {
     if (hasNetworkChanged) {
       this.#nodeSelector.onNetworkChange();
+      this.#patientUntil = 0;
       if (this.next) this.#closeAsLost(this.next, 'the network has changed', now);
       if (this.main && this.main.phase !== 'ready') this.#closeAsLost(this.main, 'the network has changed', now);
     }
@@ -338,7 +343,7 @@ export class ConnectionManager {
   }
 
   #open(target: Pick<ConnectionTarget, 'url' | 'relay' | 'redirects'>, now: number): Connection {
-    return this.#core.open({ ...this.#previous, redirects: 0, ...target }, now);
+    return this.#core.open({ ...this.#previous, redirects: 0, patientUntil: this.#patientUntil, ...target }, now);
   }
 
   /**

@@ -30,6 +30,8 @@ export interface ConnectionTarget {
   readonly slowAt?: number | undefined;
   /** Number of consecutive redirects that led here. */
   readonly redirects?: number;
+  /** The socket may take until this time to open, because the client returns in a crowd. */
+  readonly patientUntil?: number;
 }
 
 export class Connection {
@@ -37,6 +39,7 @@ export class Connection {
   readonly url: string;
   readonly relay: boolean;
   readonly redirects: number;
+  readonly #patientUntil: number;
   /** These three begin as in `ConnectionTarget`, and adapt to the network's speed. The next connection inherits them. */
   timeouts: number;
   pingsMax: number;
@@ -53,6 +56,8 @@ export class Connection {
   refusedAt: number | undefined;
   /** If the node dies, its clients spread their reconnects over this time. */
   spreadMs = 0;
+  /** How long a busy node has asked the client to stay away. */
+  retryAfterMs = 0;
   /** The node's release supports keys and edits. */
   knowsKeys = false;
   messageSize = 0;
@@ -83,6 +88,7 @@ export class Connection {
     this.url = target.url;
     this.relay = target.relay;
     this.redirects = target.redirects ?? 0;
+    this.#patientUntil = target.patientUntil ?? 0;
     this.timeouts = target.timeouts ?? 0;
     this.pingsMax = target.pingsMax ?? 1;
     this.slowAt = target.slowAt ?? 0;
@@ -103,7 +109,9 @@ export class Connection {
     const isNetworkFast = now - this.phaseAt < TIMEOUTS.openMs / 2;
     if (isNetworkFast) this.timeouts = 0;
     else this.slowAt = now;
-    this.#graceMs = Math.max(TIMEOUTS.suspectGraceMs, now - this.phaseAt);
+    // time in a node's waiting line says nothing about the network
+    const openMs = now < this.#patientUntil ? Math.min(now - this.phaseAt, TIMEOUTS.openMs) : now - this.phaseAt;
+    this.#graceMs = Math.max(TIMEOUTS.suspectGraceMs, openMs);
     this.phase = 'greeting';
     this.phaseAt = now;
     this.heardAt = now;
@@ -143,8 +151,10 @@ export class Connection {
    */
   dueAt(waitingSince: number): number {
     if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
-    if (this.phase === 'opening')
-      return this.phaseAt + Math.min(CLIENT_LIMITS.openMsMax, TIMEOUTS.openMs * 1.5 ** this.timeouts);
+    if (this.phase === 'opening') {
+      const openMs = Math.min(CLIENT_LIMITS.openMsMax, TIMEOUTS.openMs * 1.5 ** this.timeouts);
+      return Math.max(this.phaseAt + openMs, this.#patientUntil);
+    }
     // counted from the ping, which is sent late if a browser throttles the timers of a hidden page
     if (this.isPingPending) return this.#pingedAt + this.#graceMs;
     return Math.min(this.heardAt + TIMEOUTS.silenceMs, Math.max(waitingSince, this.heardAt) + TIMEOUTS.suspectMs);

@@ -171,7 +171,9 @@ export class ClientCore extends BaseCore implements ManagedCore {
     }
   }
 
-  #onError(c: Connection, { ref, channel, error, removed }: ServerMessageOf<'error'>, now: number): void {
+  #onError(c: Connection, m: ServerMessageOf<'error'>, now: number): void {
+    const { ref, channel, error, removed } = m;
+    c.retryAfterMs = m.retryAfterMs ?? 0;
     if (ref === undefined && channel !== undefined) return this.readers.onRefused(c, channel, error, now, removed);
     // a failed move is not reported, because the client still has its old connection
     const endsMove = isUnservedError(error) && c === this.manager.next;

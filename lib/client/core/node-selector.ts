@@ -2,7 +2,7 @@
  * Decides where a client connects next, and when: first to the nodes that its previous node recommended, then to the configured
  * addresses in turn.
  */
-import { TIMEOUTS } from '../../base/timeouts.js';
+import { ARRIVALS_PER_SERVED, TIMEOUTS } from '../../base/timeouts.js';
 import { backoffMs } from './backoff.js';
 import type { ClientRandom, ConnectionOptions } from './ports.js';
 
@@ -13,6 +13,13 @@ const FALLBACKS_MAX = 16;
  * lasts for `forMs`, which is long enough to try several silent nodes.
  */
 const UNSERVED_BACKOFF = { triesMax: 3, forMs: 60_000 } as const;
+
+/**
+ * How long a client that returns in a crowd waits for its socket. `spreadMs` grows with the crowd, and `perSpread` is so large that
+ * a few hundred clients reach the cap, because the nodes may be cold. Behind a load balancer, the socket may instead have been
+ * sent to a node that is gone.
+ */
+const PATIENCE = { perSpread: 1_000, directMs: 30_000, balancedMs: 15_000 } as const;
 
 export class NodeSelector {
   readonly #options: ConnectionOptions;
@@ -73,6 +80,15 @@ export class NodeSelector {
     // if the connection was stable and other nodes are known, spreading is enough
     const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#nextBackoffMs(isNodeGone);
     return Math.max(this.#random.next() * spreadMs, minMs);
+  }
+
+  /** After the loss of a ready connection: for how long the client should not give up on a socket that is slow to open. */
+  patienceMs(spreadMs: number, wasSilent: boolean): number {
+    const isDirect = this.#fallbacks.length > 0;
+    // a load balancer takes a while to notice that a node hangs
+    if (wasSilent && !isDirect) return 0;
+    const capMs = isDirect ? PATIENCE.directMs + ARRIVALS_PER_SERVED * spreadMs : PATIENCE.balancedMs;
+    return Math.min(PATIENCE.perSpread * spreadMs, capMs);
   }
 
   /** An attempt failed. Selects the next address, and returns how long to wait before trying it. */

@@ -182,6 +182,31 @@ for (const [where, next] of [
   });
 }
 
+for (const [situation, connected, openMs] of [
+  ['a crowd', { next: FALLBACKS, spreadMs: 100 }, TIMEOUTS.connectMs + 400],
+  ['a few others', { next: FALLBACKS, spreadMs: 5 }, TIMEOUTS.openMs],
+  ['a crowd through a load balancer', { next: [], spreadMs: 100 }, 15_000],
+  ['a crowd through a load balancer, from a node that hangs,', { next: [], spreadMs: 100 }, TIMEOUTS.openMs],
+] as const) {
+  test(`a client that returns with ${situation} waits ${openMs} ms for its socket to open`, (t) => {
+    const s = new ScriptedClient().start();
+    const first = s.accept(connected);
+    s.advance(CLIENT_LIMITS.stableMs);
+    if (!situation.includes('hangs')) s.lose(first);
+    for (let i = 0; i < 5 && s.connections.length < 2; i++) s.advance(s.core.nextWakeAt() - s.now);
+    t.is(s.connections.length, 2);
+    t.is(Math.round(s.core.nextWakeAt() - s.now), openMs);
+  });
+}
+
+test('a client comes back when a busy node has told it to', (t) => {
+  const s = new ScriptedClient().start();
+  s.core.onOpen(s.newestConnection.id, s.now);
+  s.receive(s.newestConnection, { type: 'error', error: plainError('overloaded').toBody(), retryAfterMs: 7_000 });
+  s.lose(s.newestConnection, CLOSE.draining);
+  t.is(s.core.nextWakeAt() - s.now, 7_000);
+});
+
 test('tries all addresses in turn, with waits that grow up to the cap', (t) => {
   const urls = ['http://a', 'http://b', 'http://c'];
   const s = new ScriptedClient({ urls, backoffBaseMs: 100, backoffCapMs: 2_000 }).start();
