@@ -81,6 +81,13 @@ export interface NodePorts {
   usage?(): { readonly cpu: number; readonly traffic: number };
   /** Since the last call: the share of the time in which the event loop was not idle. Absent if that is not measured. */
   readonly busyShare?: () => number;
+  /** The clients that wait before they get a session. Absent if none ever do. */
+  readonly newcomers?: {
+    /** How many the node serves in a second while some are waiting; Infinity until that is measured. */
+    perSecond(): number;
+    /** Whether they have lately come much faster than the node or its app could serve them. */
+    isStorm(): boolean;
+  };
   /** The total idle time of the event loop. Absent if that is not measured. */
   readonly idleMs?: () => number;
   sign(bytes: Uint8Array): Uint8Array;

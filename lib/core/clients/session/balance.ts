@@ -29,6 +29,7 @@ const REPORT_PAUSE_MS_PER_PEER = 1;
 
 export interface BalanceParts extends DeliveryParts {
   readonly sessions: { readonly admitted: { readonly size: number }; readonly admissionQueueLength: number };
+  readonly sessionMoves: { rescan(): void };
   readonly lifecycle: { readonly state: NodeState };
 }
 
@@ -133,8 +134,13 @@ export class ClientBalance {
     const isCrowd = user === '' && this.isCrowd(channel);
     const home = directory.homeOf(user === '' ? channel : `@${user}`);
     const hasOtherHome = !home.self && this.hasRoom(home.id);
-    if (!isCrowd && hasOtherHome && leaves === 'freely') return home;
     const mustLeave = isFull || lifecycle.state === 'draining';
+    // in a storm, a redirect would double the cost of a client, so it stays here and is moved afterwards
+    if (!mustLeave && ports.newcomers?.isStorm()) {
+      if (hasOtherHome) this.#parts.sessionMoves.rescan();
+      return 'here';
+    }
+    if (!isCrowd && hasOtherHome && leaves === 'freely') return home;
     if (!isCrowd && !mustLeave) return 'here';
     const shares = this.shares({ withoutSelf: mustLeave });
     const peer = mustLeave || shares.isAboveShare ? shares.draw(ports.random) : undefined;

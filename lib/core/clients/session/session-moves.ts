@@ -130,7 +130,8 @@ export class SessionMoves {
   #runRound(now: number): void {
     this.#trackOverload(now);
     const mustRebalance = this.#overload !== null && now - this.#overload.since >= MOVE_TIMES.overloadMs;
-    if (mustRebalance || (this.#needsScan && !this.#isScanning)) this.#beginScan();
+    const mayScan = this.#parts.lifecycle.state === 'draining' || !this.#parts.ports.newcomers?.isStorm();
+    if (mayScan && (mustRebalance || (this.#needsScan && !this.#isScanning))) this.#beginScan();
     this.#expire(now);
     this.#requestGrants();
     this.#grant(now);
@@ -251,7 +252,10 @@ export class SessionMoves {
     const busy = this.#parts.ports.busyShare?.();
     // a leaving node gets the full rate, because the clients that it has not moved by its deadline would all come at once
     const isLeaving = (id: NodeId): boolean => this.#parts.membership.get(id)?.record.state === 'draining';
-    if (busy === undefined || [...this.#requests.keys()].some(isLeaving)) return this.perSecond;
+    if ([...this.#requests.keys()].some(isLeaving)) return this.perSecond;
+    // clients without a connection come first
+    if (this.#parts.ports.newcomers?.isStorm()) return 0;
+    if (busy === undefined) return this.perSecond;
     const pace = busy > PACE.busyAbove ? this.#pace / 2 : this.#pace * 2;
     this.#pace = Math.min(this.perSecond, Math.max(PACE.perSecondMin, pace));
     return this.#pace;

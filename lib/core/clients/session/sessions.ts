@@ -4,7 +4,7 @@
  */
 
 import { CLOSE } from '../../../base/errors.js';
-import { TIMEOUTS } from '../../../base/timeouts.js';
+import { ARRIVALS_PER_SERVED, TIMEOUTS } from '../../../base/timeouts.js';
 import type { ClientMessage, ServerMessage } from '../../../wire/messages.js';
 import { hash32 } from '../../../wire/slot.js';
 import { COST, type Work } from '../../runtime/slices.js';
@@ -16,19 +16,21 @@ import { Session, type SessionHost, type SessionParts, SessionReader } from './s
 import type { SessionRequest, SessionSink } from './types.js';
 
 const ADMIT_INTERVAL_MS = 20;
+/** Centrifugo's clients give up after 5 s. */
+const LATE_AFTER_MS = 3_000;
 /** Clients get new fallback URLs in steps, each of which checks and notifies a limited number of sessions. */
 const NOTIFY = { checkedMax: 500, sentMax: 100, pauseMs: 25 } as const;
 /** Number of messages that a client may send before its session is admitted. */
 const WAITING_MESSAGES_MAX = 256;
 /** Smaller changes of `Sessions.spreadMs` are not worth a message. */
-const SPREAD_SLACK_MS = 50;
+const SPREAD_SLACK_MS = 10;
 
 export class Sessions implements SessionHost {
   /** Invariant: sessions that are `open` or `moving` are here, `waiting` ones in `#waiting`, and `closed` ones in neither. */
   readonly admitted = new Set<Session>();
   readonly parts: SessionParts;
   readonly #admission: TokenBucket;
-  readonly #waiting = new FairQueue<Session, ClientMessage>();
+  readonly #waiting = new FairQueue<Session, ClientMessage>(LATE_AFTER_MS);
   /** Sessions that may need a `next` message: the new URLs to use if this node dies. */
   #toNotify: Session[] = [];
   readonly #notifyTimer: Timer;
@@ -59,7 +61,7 @@ export class Sessions implements SessionHost {
     if (isPlacedNow && !this.place(session)) return session;
     const mayEnter = session.isOnlyForPresence || (this.#waiting.size === 0 && this.#admission.take(now));
     if (mayEnter) this.#admit(session, now);
-    else this.#waiting.add(session, request.user, request.address ?? '');
+    else this.#waiting.add(session, request.user, request.address ?? '', now);
     return session;
   }
 
@@ -127,10 +129,15 @@ export class Sessions implements SessionHost {
     };
   }
 
-  /** If this node dies, its clients should spread their reconnects over this time, to fit the budget of the other nodes. */
+  /**
+   * If this node dies, its clients should spread their reconnects over this time, so that they come no faster than the other nodes
+   * can queue them. Those are assumed to be as fast as this one. A longer time would also delay each client that reconnects alone.
+   */
   spreadMs(): number {
-    const successors = Math.max(1, this.parts.directory.alivePeers().length);
-    return Math.ceil((this.admitted.size / successors / this.parts.options.sessionsPerSecond) * 1_000);
+    const { directory, options, ports } = this.parts;
+    const successors = Math.max(1, directory.alivePeers().length);
+    const measured = ARRIVALS_PER_SERVED * (ports.newcomers?.perSecond() ?? Number.POSITIVE_INFINITY);
+    return Math.ceil((this.admitted.size / successors / Math.min(options.sessionsPerSecond, measured)) * 1_000);
   }
 
   all(): Session[] {
@@ -148,7 +155,7 @@ export class Sessions implements SessionHost {
 
   #admitWaiting(now: number): void {
     while (this.#waiting.size > 0 && this.#admission.take(now)) {
-      const { session, messages } = this.#waiting.take()!;
+      const { session, messages } = this.#waiting.take(now)!;
       try {
         this.#admit(session, now);
         for (const message of messages) session.onMessage(message, now);

@@ -1,0 +1,75 @@
+/**
+ * Clients that wait for a scarce resource, such as the processor or the app's database. The line also measures how fast it is
+ * served. Waiting costs a node almost nothing, whereas a refused client comes back with a new connection.
+ */
+import { FairQueue } from './fair-queue.js';
+
+/** Clients are served in the order of their arrival until they have waited this long. */
+const FRESH_MS = 250;
+/**
+ * A line is crowded once it has not been empty for `afterMs`, in which this many clients have come. It stays so for
+ * `lingerMs`, because clients that give up together also come back together, with a lull in between.
+ */
+const CROWD = { arrivals: 32, afterMs: 500, lingerMs: 10_000 } as const;
+/** The rate is that of the fastest recent sample, because a pause of the process makes a sample too slow but none too fast. */
+const SAMPLES = { size: 64, kept: 4 } as const;
+
+export interface Waiter {
+  /** Waiters with different sources take turns. It is an address or a user, or '' if that is unknown. */
+  readonly source: string;
+  /** Urgent waiters are served before all others. */
+  readonly isUrgent: boolean;
+}
+
+export class WaitingLine<T> {
+  readonly #urgent = new FairQueue<T, never>(FRESH_MS);
+  readonly #ordinary = new FairQueue<T, never>(FRESH_MS);
+  #sinceEmpty = { at: 0, arrivals: 0 };
+  #crowdedUntil = Number.NEGATIVE_INFINITY;
+  /** The time until here is counted in `#sample`. */
+  #countedUpTo = 0;
+  #sample = { served: 0, ms: 0 };
+  #rates: readonly number[] = [];
+
+  get size(): number {
+    return this.#urgent.size + this.#ordinary.size;
+  }
+
+  /** How many clients are served in a second in which some are waiting; Infinity until that is measured. */
+  get perSecond(): number {
+    return this.#rates.length === 0 ? Number.POSITIVE_INFINITY : Math.max(...this.#rates);
+  }
+
+  /** Whether clients have lately come much faster than they were served. */
+  isCrowded(now: number): boolean {
+    const { at, arrivals } = this.#sinceEmpty;
+    if (this.size > 0 && arrivals >= CROWD.arrivals && now - at >= CROWD.afterMs)
+      this.#crowdedUntil = now + CROWD.lingerMs;
+    return now < this.#crowdedUntil;
+  }
+
+  add(item: T, { source, isUrgent }: Waiter, now: number): void {
+    if (this.size === 0) [this.#sinceEmpty, this.#countedUpTo] = [{ at: now, arrivals: 0 }, now];
+    this.#sinceEmpty.arrivals++;
+    (isUrgent ? this.#urgent : this.#ordinary).add(item, '', source, now);
+  }
+
+  delete(item: T): void {
+    this.#urgent.delete(item);
+    this.#ordinary.delete(item);
+  }
+
+  take(now: number): T | undefined {
+    this.isCrowded(now);
+    return (this.#urgent.take(now) ?? this.#ordinary.take(now))?.session;
+  }
+
+  /** Call it when the client from `take` has been served, and the next could be. */
+  onServed(now: number): void {
+    this.#sample.ms += now - this.#countedUpTo;
+    this.#countedUpTo = now;
+    if (++this.#sample.served < SAMPLES.size) return;
+    this.#rates = [...this.#rates, (1_000 * SAMPLES.size) / this.#sample.ms].slice(-SAMPLES.kept);
+    this.#sample = { served: 0, ms: 0 };
+  }
+}

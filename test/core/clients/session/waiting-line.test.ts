@@ -1,0 +1,36 @@
+import test from 'ava';
+import { WaitingLine } from '../../../../lib/core/clients/session/waiting-line.js';
+
+const ANYONE = { source: '', isUrgent: false };
+
+test('a health check is served before a crowd, and before the rest of what a proxy has sent', (t) => {
+  const line = new WaitingLine<string>();
+  for (let i = 0; i < 100; i++) line.add(`user ${i}`, { source: `203.0.113.${i}`, isUrgent: false }, 0);
+  for (let i = 0; i < 100; i++) line.add(`proxied ${i}`, { source: '10.0.0.1', isUrgent: true }, 0);
+  line.add('health check', { source: '10.0.0.2', isUrgent: true }, 0);
+  t.deepEqual([line.take(0), line.take(0)], ['proxied 0', 'health check']);
+});
+
+test('the rate counts only the time in which clients wait, and one pause does not lower it', (t) => {
+  const line = new WaitingLine<number>();
+  t.is(line.perSecond, Number.POSITIVE_INFINITY);
+  for (let i = 0; i < 128; i++) {
+    const now = i * 60_000;
+    line.add(i, ANYONE, now);
+    line.take(now);
+    line.onServed(now + (i === 100 ? 30_000 : 2));
+  }
+  t.is(line.perSecond, 500);
+});
+
+test('a line is crowded only if many clients keep it occupied, and stays so through a lull', (t) => {
+  const line = new WaitingLine<number>();
+  line.add(-1, ANYONE, 0);
+  t.false(line.isCrowded(5_000), 'one client during a stall');
+  line.take(5_000);
+  for (let i = 0; i < 100; i++) line.add(i, ANYONE, 6_000);
+  t.false(line.isCrowded(6_100), 'a burst that may pass at once');
+  while (line.size > 0) line.take(7_000);
+  t.true(line.isCrowded(12_000));
+  t.false(line.isCrowded(17_000));
+});
