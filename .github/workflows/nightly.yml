@@ -21,6 +21,7 @@ jobs:
           - { family: membership, seeds: 1000 }
           - { family: ownership, seeds: 1000 }
           - { family: presence, seeds: 1000 }
+          - { family: storm, seeds: 100 }
           - { family: growth, seeds: 20 }
     runs-on: ubuntu-latest
     timeout-minutes: 300

@@ -10,8 +10,9 @@ import { FAMILY as membership } from './membership/family.js';
 import { FAMILY as ownership } from './ownership/family.js';
 import { FAMILY as presence } from './presence/family.js';
 import { LOW_LIMITS } from './small-slices.js';
+import { FAMILY as storm } from './storm/family.js';
 
-for (const { name, mutants } of [delivery, growth, judge, membership, ownership, presence]) {
+for (const { name, mutants } of [delivery, growth, judge, membership, ownership, presence, storm]) {
   test(`the mutants of ${name} fit the product`, async (t) => {
     for (const mutant of mutants) await t.notThrowsAsync(editedModules(mutant.edit), mutant.name);
   });

@@ -12,8 +12,9 @@ import { FAMILY as judge } from './judge/family.js';
 import { FAMILY as membership } from './membership/family.js';
 import { FAMILY as ownership } from './ownership/family.js';
 import { FAMILY as presence } from './presence/family.js';
+import { FAMILY as storm } from './storm/family.js';
 
-const HELP = `npm run sim -- [membership | judge | delivery | ownership | growth | presence] [options]
+const HELP = `npm run sim -- [membership | judge | delivery | ownership | growth | presence | storm] [options]
 
   --seeds N        run N consecutive seeds (default: 200; with growth, each takes a minute)
   --from N         the first of these seeds (default: 1; 'fresh': a random one)
@@ -28,7 +29,7 @@ const HELP = `npm run sim -- [membership | judge | delivery | ownership | growth
   --mutants        run mutants, copies with a deliberate bug; each must be detected
   --mutant NAME    only this mutant`;
 
-const FAMILIES: Readonly<Record<string, Family>> = { membership, judge, delivery, ownership, growth, presence };
+const FAMILIES: Readonly<Record<string, Family>> = { membership, judge, delivery, ownership, growth, presence, storm };
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -11,8 +11,9 @@ import { FAMILY as judge } from './judge/family.js';
 import { FAMILY as membership } from './membership/family.js';
 import { FAMILY as ownership } from './ownership/family.js';
 import { FAMILY as presence } from './presence/family.js';
+import { FAMILY as storm } from './storm/family.js';
 
-const FAMILIES: readonly Family[] = [membership, judge, delivery, ownership, growth, presence];
+const FAMILIES: readonly Family[] = [membership, judge, delivery, ownership, growth, presence, storm];
 const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   membership: [
     'a node does not notice that it has stalled',

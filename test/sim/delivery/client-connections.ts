@@ -34,7 +34,7 @@ export abstract class ConnectedProgram {
     for (const [conn, stream] of this.#streams) {
       if (stream.peer !== undefined || stream.url !== dialed) continue;
       stream.peer = peer;
-      this.core.onOpen(conn, now);
+      this.onReached(conn, now);
     }
     this.endTurn(now);
   }
@@ -53,9 +53,22 @@ export abstract class ConnectedProgram {
       if ('close' in m) {
         this.#streams.delete(m.conn);
         this.core.onClose(m.conn, m.close, m.reason, now);
-      } else this.onServerMessage(m.conn, JSON.parse(m.text) as ServerMessage, now);
+      } else this.onText(m.conn, m.text, now);
     }
     this.endTurn(now);
+  }
+
+  /** The link to the node of this connection is up. */
+  protected onReached(conn: number, now: number): void {
+    this.core.onOpen(conn, now);
+  }
+
+  protected onText(conn: number, text: string, now: number): void {
+    this.onServerMessage(conn, JSON.parse(text) as ServerMessage, now);
+  }
+
+  protected sendText(conn: number, text: string): void {
+    this.#send({ conn, text });
   }
 
   protected onServerMessage(conn: number, message: ServerMessage, now: number): void {

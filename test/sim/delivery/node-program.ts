@@ -43,6 +43,7 @@ export interface DeliveryNodeOptions {
   readonly zone?: string;
   readonly deployment?: string | undefined;
   readonly sessionsPerSecond: number;
+  readonly newcomers?: NodePorts['newcomers'];
   /** Whether the node keeps a journal on the disk of its host. */
   readonly journal?: boolean;
   /** How long the app now takes to check a frame of publishes. Later messages of that client wait behind it, except pings. */
@@ -355,6 +356,7 @@ export class DeliveryNodeProgram implements Program {
     return {
       random: ports.random,
       ...(options.journal ? { journal: journalOn(ports), savedMembership: savedMembershipOn(ports) } : {}),
+      ...(options.newcomers && { newcomers: options.newcomers }),
       sendFrame: (peer, url, bytes) => ports.send(peer, url, new Uint8Array(bytes)),
       closeLink: (peer, why, reason) => {
         if (why === 'misbehaved') options.log(ports.host, 'misbehaved', reason);
