@@ -1,5 +1,6 @@
 /** Creates and connects all parts that decide who may do what on a node. */
 
+import type { IncomingMessage } from 'node:http';
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
 import type { LoginGrant } from '../../core/host/ports.js';
@@ -9,6 +10,7 @@ import type { Stats } from '../process/stats.js';
 import { AuthService } from './auth/auth-service.js';
 import { Authenticator } from './auth/authenticator.js';
 import { Authorizer } from './auth/authorizer.js';
+import { HookCalls } from './auth/hook-calls.js';
 import type { AppCallbacks } from './auth/hooks.js';
 import { Origins } from './auth/origin.js';
 import { PublishHook } from './auth/publish-hook.js';
@@ -22,6 +24,7 @@ import { UserLog } from './logs/user-log.js';
 type AccessControlPorts = RevokerPorts & { readonly stats: Stats; readonly isEmbedded: boolean };
 
 interface AccessParts {
+  readonly hookCalls: HookCalls;
   readonly expiry: TokenExpiry;
   readonly authorizer: Authorizer;
   readonly publishHook: PublishHook;
@@ -34,6 +37,7 @@ interface AccessParts {
 export class AccessControl {
   readonly revoker: Revoker;
   readonly choices: Choices;
+  readonly hookCalls: HookCalls;
   readonly #options: NodeOptions;
   readonly #ports: AccessControlPorts;
   readonly #parts: AccessParts;
@@ -50,7 +54,10 @@ export class AccessControl {
     const callbacks = service === undefined ? appCallbacks : { ...service, ...appCallbacks };
     const chooser = service && options.authSubscriptions && !appCallbacks.subscriptions ? service : appCallbacks;
     this.choices = new Choices(chooser, options.clientChannels, ports);
-    const authorizer = new Authorizer(callbacks, { warn, permissions });
+    const hookCalls = new HookCalls(ports.now, warn);
+    this.hookCalls = hookCalls;
+    const addressOf = (request: IncomingMessage): string => quotas.addressOf(request);
+    const authorizer = new Authorizer(callbacks, { warn, permissions, hookCalls, addressOf });
     const expiry = new TokenExpiry(() => core().slices);
     const userLog = new UserLog();
     const authenticator = new Authenticator(options, authorizer, { ...ports, expiry, permissions, userLog });
@@ -62,7 +69,7 @@ export class AccessControl {
     });
     const quotas = new Quotas(options, { ...ports, userLog });
     const mistakes = new ClientMistakes(stats, warn);
-    this.#parts = { expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
+    this.#parts = { hookCalls, expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
     this.revoker = new Revoker(ports);
   }
 

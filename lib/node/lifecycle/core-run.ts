@@ -141,6 +141,11 @@ export class CoreRun {
       flushSessions: () => writes.flush(),
       usage: () => usage.read(),
       busyShare: () => usage.busyShare(),
+      newcomers: {
+        perSecond: () => listeners.newcomers.perSecond,
+        isStorm: () =>
+          [listeners.newcomers, accessControl.hookCalls.line].some((line) => line.isCrowded(scheduler.now())),
+      },
       idleMs: () => usage.idleMs,
       sign: (bytes) => identity.sign(bytes),
       verify: verifySignature,

@@ -12,11 +12,14 @@ import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../../core/d
 import { checkChannel, checkUser } from '../../../wire/names.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
 import { isOutage, RETRY_ADVICE } from './app-errors.js';
+import type { HookCaller, HookCalls } from './hook-calls.js';
 import type { AppCallbacks, Authenticate, Authorize, Middleware, Who } from './hooks.js';
 import { headOf, Login, Logins } from './login.js';
 import { type Principal, readInfo } from './tokens.js';
 
 export interface AuthorizerPorts {
+  readonly hookCalls: Pick<HookCalls, 'run'>;
+  addressOf(request: IncomingMessage): string;
   permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;
   warn(text: string): void;
 }
@@ -54,10 +57,13 @@ export class Authorizer {
     return this.#authenticate !== undefined;
   }
 
-  /** @throws HalodError `unauthorized` if the app refuses the client, `unavailable` if it cannot decide now */
+  /** @throws HalodError `unauthorized` if the app refuses the client, `unavailable` or `overloaded` if it cannot decide now */
   async identify(request: IncomingMessage): Promise<Principal> {
     const [head, askedAt] = [headOf(request), performance.now()];
-    const { who, info } = await this.#askWho(request);
+    const { who, info } = await this.#ports.hookCalls.run(
+      () => this.#askWho(request),
+      () => this.#callerOf(request),
+    );
     const { user } = who;
     const grants = this.#grantsOf(who, request);
     if (user === '') return { user, grants, info, keyId: '' };
@@ -65,6 +71,12 @@ export class Authorizer {
     // the user may have logged out while the app was being asked
     await login.confirm();
     return { user, grants: { login, ...grants }, info, keyId: '' };
+  }
+
+  /** A client begins with an upgrade or with `hello`. Its other requests, such as polls, go before those of new clients. */
+  #callerOf(request: IncomingMessage): HookCaller {
+    const isNew = request.headers.upgrade !== undefined || /[?&]hello=/.test(request.url ?? '');
+    return { source: this.#ports.addressOf(request), isUrgent: !isNew, isGone: () => !request.socket.writable };
   }
 
   async #askWho(request: IncomingMessage): Promise<{ who: Who; info: string }> {

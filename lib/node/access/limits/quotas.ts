@@ -99,6 +99,11 @@ export class Quotas {
     throw refusal;
   }
 
+  /** '' for an address without limits. */
+  addressOf(request: IncomingMessage): string {
+    return this.#clientAddresses.of(request);
+  }
+
   limitsAddressOf(request: Pick<IncomingMessage, 'socket' | 'headers'>): boolean {
     return this.#clientAddresses.of(request) !== '';
   }

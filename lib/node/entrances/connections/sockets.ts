@@ -36,6 +36,11 @@ export class Sockets {
     if (this.#open.size > this.#max) this.#evictOldest();
   }
 
+  /** For a connection that goes on as another socket, as after the start of a TLS handshake. */
+  delete(socket: Socket): void {
+    this.#onClose.call(socket.off('close', this.#onClose));
+  }
+
   /** The connection serves a reader, another node or the app, and is not closed to make room. */
   keep(socket: Socket): void {
     this.#evictable.delete(socket);

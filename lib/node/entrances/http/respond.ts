@@ -3,6 +3,7 @@ import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:ht
 import type { Duplex } from 'node:stream';
 import { ERRORS, HalodError } from '../../../base/errors.js';
 import type { PublishOutcome } from '../../../wire/messages.js';
+import { ComeBackLater } from '../../access/auth/hook-calls.js';
 import { refuseWithEvent } from './event-source.js';
 
 export function sendJson(response: ServerResponse, status: number, json: string | Uint8Array): void {
@@ -23,6 +24,7 @@ export function errorHeaders(error: HalodError): Record<string, string> {
   const headers: Record<string, string> = {};
   // `order` means that an earlier message is missing, which the client can send without waiting
   if (error.retry && error.code !== 'order') headers['retry-after'] = '1';
+  if (error instanceof ComeBackLater) headers['retry-after'] = String(Math.ceil(error.retryAfterMs / 1_000) || 1);
   if (error.status === 401) headers['www-authenticate'] = 'Bearer';
   return headers;
 }

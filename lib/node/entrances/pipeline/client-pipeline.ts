@@ -11,6 +11,7 @@ import { withAddedAge } from '../../../core/clients/session/publish-batch.js';
 import type { ClientMessage, ClientMessageOf } from '../../../wire/messages.js';
 import type { Access, Authenticator } from '../../access/auth/authenticator.js';
 import { CONNECTING } from '../../access/auth/callers.js';
+import type { HookCalls } from '../../access/auth/hook-calls.js';
 import type { PublishChecks } from '../../access/auth/publish-checks.js';
 import type { Turns } from '../../access/auth/turns.js';
 import { choiceOf } from '../../access/chosen/choice.js';
@@ -33,6 +34,7 @@ const READER_FRAME_BYTES = 4_096;
 const DEFERRED_COMMANDS_MAX = 4_096;
 
 export interface PipelineContext extends ConnectionContext {
+  readonly hookCalls: HookCalls;
   readonly authenticator: Authenticator;
   readonly choices: Choices;
   readonly publishChecks: PublishChecks;
@@ -47,7 +49,7 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
   implements Pausable
 {
   /** The commands that have arrived during `waitFor`; null at other times. */
-  #deferred: { readonly commands: Command[]; readonly pausesAtNextFrame: boolean } | null = null;
+  #deferred: { readonly commands: Command[]; pausesAtNextFrame: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
   #waitingForApp: WaitingMessages | null = null;
   /** The size of the frame that waits at the intake. */
@@ -55,12 +57,14 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
   /** Closes the connection of a client that does not identify itself in time. */
   #identifyTimer: NodeJS.Timeout | null = null;
 
+  protected abstract get isPaused(): boolean;
   abstract pause(): void;
   /** An implementation must check `mayRead` first. */
   abstract resume(): void;
   /** Calls `accept` for each command. @throws HalodError if the frame cannot be read, which closes the connection */
   protected abstract readFrame(data: Buffer, isBinary: boolean): void;
   protected abstract handle(command: Command): void;
+  protected abstract isPublish(command: Command): boolean;
 
   /** Returns false if the frame must wait until a pause ends. Drops a frame that is too old because the process was stalled. */
   receive(data: Buffer, isBinary: boolean): boolean {
@@ -127,6 +131,11 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
     messagesInFrame += messages;
     if (this.#deferred === null) return this.handle(command);
     const { commands } = this.#deferred;
+    // a client may publish and close without waiting, so its close frame must stay unread
+    if (this.#deferred.pausesAtNextFrame && this.isPublish(command)) {
+      this.#deferred.pausesAtNextFrame = false;
+      this.pause();
+    }
     // with a session no limit is needed, because only the rest of one frame is deferred
     if (this.session !== null || commands.length < DEFERRED_COMMANDS_MAX) commands.push(command);
     else this.closeWith(plainError('too-many'));
@@ -173,7 +182,14 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
 
   /** Calls `onLate` unless `identify` is called in time. */
   protected expectIdentity(onLate: () => void): void {
-    this.#identifyTimer = setTimeout(onLate, LIMITS.handshakeMs);
+    // timers run before input is read, and input may be paused, so the node may be the one that is late
+    const check = (): void => {
+      if (this.#identifyTimer !== timer || this.isClosed) return;
+      if (this.isPaused) timer.refresh();
+      else onLate();
+    };
+    const timer = setTimeout(() => setImmediate(check), LIMITS.handshakeMs);
+    this.#identifyTimer = timer;
   }
 
   /**
@@ -190,15 +206,24 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
     this.#identifyTimer = null;
     this.context.boundary.guard(() => {
       const access = this.context.choices.isEnabled ? this.#withChoice(check(), firstConnectedAt) : check();
-      if (access instanceof Promise) this.waitFor(access, proceed, refuse);
+      if (access instanceof Promise) this.waitFor(access, proceed, refuse, true);
       else proceed(access);
     }, refuse)();
   }
 
   async #withChoice(identified: Access | Promise<Access>, firstConnectedAt: number | undefined): Promise<Access> {
-    const access = this.context.choices.attachTo(await identified);
-    await choiceOf(access)?.ask(firstConnectedAt ?? access.firstConnectedAt);
-    return access;
+    const client = await identified;
+    if (client.user === '') return client;
+    return this.#whenAppHasRoom(client.user, async () => {
+      const access = this.context.choices.attachTo(client);
+      await choiceOf(access)?.ask(firstConnectedAt ?? access.firstConnectedAt);
+      return access;
+    });
+  }
+
+  /** For a client that is already identified, which goes before those that are not. @throws HalodError */
+  #whenAppHasRoom<T>(user: string, ask: () => Promise<T>): Promise<T> {
+    return this.context.hookCalls.run(ask, () => ({ source: user, isUrgent: true, isGone: () => this.isClosed }));
   }
 
   /** Counts the client towards the limits of its user, and opens its session. @throws HalodError */
@@ -284,7 +309,7 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
     const { channel } = message as ClientMessageOf<'subscribe' | 'history' | 'presence'>;
     // the decision is stored in the session's grants, so the session itself refuses a forbidden channel
     const decide = async (): Promise<unknown> => this.isClosed || authorizer.ask(session, 'subscribe', [channel]);
-    return appCalls.run(channel, decide).then(() => message, refusalOf);
+    return appCalls.run(channel, () => this.#whenAppHasRoom(session.user, decide)).then(() => message, refusalOf);
   }
 
   #toSession(message: ClientMessage): void {

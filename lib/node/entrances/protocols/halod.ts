@@ -8,6 +8,7 @@ import type { Entry } from '../../../wire/entry/entry.js';
 import { type ClientMessage, type ClientMessageOf, type ServerMessage, SUBPROTOCOLS } from '../../../wire/messages.js';
 import type { Access } from '../../access/auth/authenticator.js';
 import { credentialsFrom } from '../../access/auth/credentials.js';
+import { ComeBackLater } from '../../access/auth/hook-calls.js';
 import { hasWriter } from '../../services/streams/writers.js';
 import { closeCodeOf, frameOf, serverFrame } from '../connections/frames.js';
 import { afterFrom, channelsFrom, isSet } from '../http/request.js';
@@ -141,6 +142,10 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
     );
   }
 
+  protected isPublish({ type }: ClientMessage): boolean {
+    return type === 'publish';
+  }
+
   #readPattern(request: ClientMessageOf<'history'>): void {
     if (this.session === null) return;
     this.#patternReads ??= new SocketReads(this, this.session);
@@ -208,7 +213,8 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   }
 
   protected override closeWith(error: HalodError): void {
-    this.send({ type: 'error', error: error.toBody() });
+    const retryAfter = error instanceof ComeBackLater && { retryAfterMs: error.retryAfterMs };
+    this.send({ type: 'error', error: error.toBody(), ...retryAfter });
     this.end(closeCodeOf(error), `${error.code}: ${error.message}`);
   }
 }

@@ -9,6 +9,7 @@ import { frameBytesMaxOf, LIMITS } from '../../../base/limits.js';
 import { PEER_PATH, PEER_SUBPROTOCOL } from '../../../wire/peer/handshake.js';
 import type { PeerLinks } from '../../peers/links/peer-links.js';
 import { addressOf } from '../../peers/links/unproven-links.js';
+import { NewConnections } from '../../process/net/new-connections.js';
 import { readTarget } from '../../process/net/target.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../../process/net/ws-internals.js';
 import { keepTlsWritesShort } from '../../process/tls/short-writes.js';
@@ -45,6 +46,8 @@ export interface EndpointPorts {
   readonly fastPath?: FastPathRequests;
   /** False if the port cannot make room for another connection. */
   hasRoom(): boolean;
+  /** Whether connections have passed `newcomers` before their first request, as they do for a TLS handshake. */
+  hasQueued(): boolean;
   /** @throws HalodError if the sender may not connect as a node */
   checkNode(request: IncomingMessage): void;
 }
@@ -58,6 +61,7 @@ interface EndpointParts {
 
 export class HttpEndpoint {
   readonly lastAnswers: LastAnswers;
+  readonly newcomers = new NewConnections(() => this.context?.onConnectionAccepted());
   readonly #pipelining = new Pipelining();
   readonly #ports: EndpointPorts;
   /** By path. */
@@ -135,8 +139,10 @@ export class HttpEndpoint {
     this.#whenServing(() => {
       const { quotas } = this.#parts!.context;
       // addresses share the event loop fairly, but `runInTurn` would count all nodes in a private network as one
-      if (request.url?.startsWith(PEER_PATH)) quotas.turnBudget.run(addressOf(request), upgrade);
-      else quotas.runInTurn(request, upgrade);
+      if (request.url?.startsWith(PEER_PATH)) return quotas.turnBudget.run(addressOf(request), upgrade);
+      if (this.#ports.hasQueued() || !this.#ports.hasRoom()) return quotas.runInTurn(request, upgrade);
+      const source = quotas.addressOf(request);
+      this.newcomers.add(socket, { source, isUrgent: source === '' }, upgrade);
     });
   }
 

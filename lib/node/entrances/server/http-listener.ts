@@ -71,6 +71,7 @@ export class HttpListener {
       fastPath: this.#fastPath,
       // `Sockets` makes room by closing another connection
       hasRoom: () => true,
+      hasQueued: () => this.#tls !== null,
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
     this.#httpServer.on('clientError', onClientError);
@@ -84,7 +85,12 @@ export class HttpListener {
   /** Resolves with the listener's URL. Rejects if the port is taken. */
   listen(host: string, port: number, certificate: Certificate | null = null): Promise<string> {
     if (certificate !== null) {
-      this.#tls = new TlsTerminator(certificate, this.#stats, (socket) => this.#accept(socket));
+      this.#tls = new TlsTerminator(certificate, {
+        stats: this.#stats,
+        newcomers: this.endpoint.newcomers,
+        sockets: this.#sockets,
+        onSecure: (socket) => this.#accept(socket),
+      });
       this.#netServer = this.#tls.server;
     }
     avoidHiddenClasses();

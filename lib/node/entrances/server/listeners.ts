@@ -5,6 +5,7 @@
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { type NodeOptions, OptionError } from '../../../config/options.js';
+import type { WaitingLine } from '../../../core/clients/session/waiting-line.js';
 import type { PeerLinks } from '../../peers/links/peer-links.js';
 import { isWildcard } from '../../process/net/listen-url.js';
 import type { Stats } from '../../process/stats.js';
@@ -42,6 +43,11 @@ export class Listeners {
   /** URL for operators; '' without `--admin-port`. */
   get adminUrl(): string {
     return this.#adminUrl;
+  }
+
+  /** The connections that wait at the port for clients. */
+  get newcomers(): Pick<WaitingLine<unknown>, 'perSecond' | 'isCrowded'> {
+    return this.#public.endpoint.newcomers.line;
   }
 
   /** Serves the tunnels to TCP services; null without `--socket`. */

@@ -93,6 +93,7 @@ export class ServerMount {
       // the connections are the app's, so none is closed to make room
       keeper: { keep: () => undefined, release: () => undefined },
       hasRoom: () => this.#busy.size <= this.#limits.connections,
+      hasQueued: () => false,
       checkNode,
     });
     this.#stopIntercepting = intercept(server, path, (...args) => this.#handle(...args));

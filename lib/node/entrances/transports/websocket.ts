@@ -122,14 +122,18 @@ export abstract class WebSocketConnection<Command>
     }
   }
 
+  protected get isPaused(): boolean {
+    return this.#ws.isPaused;
+  }
+
   pause(): void {
     this.#pausedAt ??= this.context.now();
     this.#ws.pause();
   }
 
   resume(): void {
-    if (!this.mayRead()) return;
-    if (this.#pausedAt !== null) this.closeIfStale(this.#pausedAt);
+    if (!this.mayRead() || this.#pausedAt === null) return;
+    this.closeIfStale(this.#pausedAt);
     this.#pausedAt = null;
     this.probe();
     // if the probe has failed, the client is gone, and what it sent during the pause is dropped

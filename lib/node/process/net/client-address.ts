@@ -3,8 +3,9 @@
  * `X-Forwarded-For`. The header is ignored from anyone else, because any client can send it.
  */
 import type { IncomingMessage } from 'node:http';
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { Networks } from '../../../config/networks.js';
+import type { Waiter } from '../../../core/clients/session/waiting-line.js';
 
 /**
  * Addresses without limits. Any of them may be a proxy that `--trust-proxy` does not name, and a limit would apply to all its
@@ -61,6 +62,12 @@ export class ClientAddresses {
     this.#hasWarned = true;
     this.#warn(`there seems to be a proxy at ${address}; add --trust-proxy ${address} to limit its clients by address`);
   }
+}
+
+/** For a connection that has not sent a request yet. Health checks, other nodes and apps usually come from private addresses. */
+export function waiterOf(socket: Socket): Waiter {
+  const address = normalized(socket.remoteAddress ?? '');
+  return { source: networkOf(address), isUrgent: UNLIMITED.has(address) };
 }
 
 function quotaNameOf(address: string): string {

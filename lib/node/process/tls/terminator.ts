@@ -6,21 +6,31 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
-import { connectionLimits, descriptorLimit } from '../net/descriptors.js';
+import { waiterOf } from '../net/client-address.js';
+import type { NewConnections } from '../net/new-connections.js';
 import type { Stats } from '../stats.js';
 import type { Certificate } from './certificate.js';
-import { HandshakePacer } from './handshake-pacer.js';
 import { verificationProblemOf } from './trust.js';
+
+/** The largest TLS record. A connection that sends more while it waits is no longer read. */
+const HELLO_BYTES_MAX = 16 * 1024;
+
+export interface TerminatorPorts {
+  readonly stats: Pick<Stats, 'tlsHandshakes'>;
+  readonly newcomers: Pick<NewConnections, 'add'>;
+  /** Counts the connections that wait, and closes the oldest if descriptors run short. */
+  readonly sockets: { add(socket: Socket): void; delete(socket: Socket): void };
+  onSecure(socket: TLSSocket): void;
+}
 
 export class TlsTerminator {
   readonly server: Server;
   readonly #certificate: Certificate;
   readonly #stats: Pick<Stats, 'tlsHandshakes'>;
-  readonly #pacer: HandshakePacer<Socket>;
   /** Connections in a handshake, the oldest first. */
   readonly #handshakes = new Map<string, Socket>();
 
-  constructor(certificate: Certificate, stats: Pick<Stats, 'tlsHandshakes'>, onSecure: (socket: TLSSocket) => void) {
+  constructor(certificate: Certificate, { stats, newcomers, sockets, onSecure }: TerminatorPorts) {
     this.#certificate = certificate;
     this.#stats = stats;
     const tls = createTlsServer({
@@ -36,15 +46,15 @@ export class TlsTerminator {
     });
     tls.on('tlsClientError', (_error, socket) => socket.destroy());
     certificate.onChange((options) => tls.setSecureContext(options));
-    // waiting connections borrow the descriptors that are reserved for other nodes
-    const { connections, clients } = connectionLimits(descriptorLimit());
-    this.#pacer = new HandshakePacer((socket) => {
-      if (!socket.destroyed) tls.emit('connection', socket.off('error', ignore));
-      this.#count();
-    }, connections - clients);
-    this.server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
-      this.#pacer.add(socket.on('error', ignore));
-      this.#count();
+    this.server = createServer({ noDelay: true }, (socket) => {
+      const putBack = readAhead(socket);
+      sockets.add(socket);
+      newcomers.add(socket, waiterOf(socket), () => {
+        sockets.delete(socket);
+        putBack();
+        tls.emit('connection', socket);
+        this.#count();
+      });
     });
   }
 
@@ -63,11 +73,11 @@ export class TlsTerminator {
   }
 
   destroyHandshakes(): void {
-    for (const socket of [...this.#pacer.takeWaiting(), ...this.#handshakes.values()]) socket.destroy();
+    for (const socket of this.#handshakes.values()) socket.destroy();
   }
 
   #count(): void {
-    this.#stats.tlsHandshakes = this.#pacer.waitingCount + this.#handshakes.size;
+    this.#stats.tlsHandshakes = this.#handshakes.size;
   }
 
   #onHandshakeBegun(socket: Socket): void {
@@ -81,6 +91,22 @@ export class TlsTerminator {
     const [oldest] = this.#handshakes.values();
     oldest?.destroy();
   }
+}
+
+/** Reads from a waiting connection, because only that shows whether its client has left. Returns a function that undoes it. */
+function readAhead(socket: Socket): () => void {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  const onData = (chunk: Buffer): void => {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > HELLO_BYTES_MAX) socket.pause();
+  };
+  socket.on('data', onData).on('error', ignore);
+  return () => {
+    socket.pause().off('data', onData).off('error', ignore);
+    for (const chunk of chunks.splice(0).reverse()) socket.unshift(chunk);
+  };
 }
 
 /** An error destroys the socket, which is all that a waiting connection needs. */

@@ -39,7 +39,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
   const publishes: AppendRequest[] = [];
   const options = completeOptions({});
   const permissions = new Permissions(new Revocations(Date.now, 0));
-  const authorizer = new Authorizer({}, { warn: () => {}, permissions: () => permissions });
+  const authorizer = new Authorizer({}, { warn: () => {}, permissions: () => permissions } as never);
   const authenticator = new Authenticator(options, authorizer, {
     stats,
     expiry: new TokenExpiry(() => new Slices(() => {})),

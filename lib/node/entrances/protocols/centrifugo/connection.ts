@@ -140,6 +140,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.identify(check, open, refuse, Object.keys(connect.subs ?? {}).length > 0 ? LONG_AGO : undefined);
   }
 
+  protected isPublish({ publish }: ProtocolCommand): boolean {
+    return publish !== undefined;
+  }
+
   protected override subscribeToChosen(): void {
     if (this.#hasSentConnectReply) this.#chosen?.update();
   }
