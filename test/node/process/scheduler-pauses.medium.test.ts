@@ -77,14 +77,18 @@ test.serial('a node that stops during a pause does not flush again', async (t) =
   t.is(await flushesAfter(100), 0);
 });
 
-test.serial('waiting connections get as much time as the flushes, and no more than they need', async (t) => {
+test.serial('while connections keep coming, flushes wait for 64 of them or for 100 ms', async (t) => {
   const { scheduler, flushesAfter } = busyNode(t, () => 10);
   await flushesAfter(0);
-  let flushes = 0;
-  for (let connection = 0; connection < 35; connection++) {
-    scheduler.onConnectionAccepted();
-    flushes += await flushesAfter(1, 1);
-  }
-  t.is(flushes, 3);
+  const flushesDuring = async (connections: number, msEach: number): Promise<number> => {
+    let flushes = 0;
+    for (let connection = 0; connection < connections; connection++) {
+      scheduler.onConnectionAccepted();
+      flushes += await flushesAfter(msEach, 1);
+    }
+    return flushes;
+  };
+  t.is(await flushesDuring(3 * 64, 0), 3);
+  t.is(await flushesDuring(30, 10), 3);
   t.is(await flushesAfter(0), TURNS);
 });

@@ -5,17 +5,20 @@
  *
  * The limit grows while the app answers promptly, and shrinks when answers are late, like the window of TCP.
  */
+import { AsyncResource } from 'node:async_hooks';
 import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { type Waiter, WaitingLine } from '../../../core/clients/session/waiting-line.js';
 
 export const WINDOW = {
   callsMin: 32,
-  /** An answer is prompt if it takes at most this long, or at most twice as long as the fastest one since the app was idle. */
-  promptMs: 250,
+  /** An answer is prompt if it takes at most `factor` times as long as is usual with `callsMin` calls, within these bounds. */
+  prompt: { factor: 1.5, msMin: 250, msMax: 2_500 },
   /** If no answer comes for this long, the limit grows, because calls that hang must not block all other clients. */
   stuckMs: 1_000,
 } as const;
+/** Waiting calls are checked this often, so that those of clients that have left do not stay in memory. */
+const CHECK_MS = 2_500;
 const RETRY_AFTER_MAX_MS = 60_000;
 
 export interface HookCaller extends Waiter {
@@ -36,7 +39,8 @@ interface WaitingCall {
   readonly caller: HookCaller;
   readonly start: () => void;
   readonly refuse: (error: HalodError) => void;
-  readonly timer: NodeJS.Timeout;
+  readonly expiresAt: number;
+  timer: NodeJS.Timeout;
 }
 
 export class HookCalls {
@@ -45,7 +49,8 @@ export class HookCalls {
   readonly #warn: (text: string) => void;
   #running = 0;
   #limit: number = WINDOW.callsMin;
-  #fastestMs = Number.POSITIVE_INFINITY;
+  /** Sums over the durations of the calls that began within `callsMin`, since the app was last idle. */
+  #usual = { ms: 0, squares: 0 };
   /** Set while calls are waiting. */
   #stuckTimer: NodeJS.Timeout | undefined;
   /** When the client that was refused last is due back. */
@@ -63,8 +68,10 @@ export class HookCalls {
   run<T>(ask: () => Promise<T>, describe: () => HookCaller): Promise<T> {
     if (this.#running < this.#limit && this.line.size === 0) return this.#call(ask);
     return new Promise((resolve, refuse) => {
-      const timer = setTimeout(() => this.#expire(call), TIMEOUTS.appLineMs).unref();
-      const call = { caller: describe(), start: () => resolve(this.#call(ask)), refuse, timer };
+      // without `bind`, the hook would see the `AsyncLocalStorage` of the client whose answer has made room
+      const start = AsyncResource.bind(() => resolve(this.#call(ask)));
+      const timer = setTimeout(() => this.#check(call), CHECK_MS).unref();
+      const call = { caller: describe(), start, refuse, expiresAt: this.#now() + TIMEOUTS.appLineMs, timer };
       this.line.add(call, call.caller, this.#now());
       this.#stuckTimer ??= setTimeout(this.#onStuck, WINDOW.stuckMs).unref();
     });
@@ -72,21 +79,25 @@ export class HookCalls {
 
   async #call<T>(ask: () => Promise<T>): Promise<T> {
     const askedAt = this.#now();
-    this.#running++;
+    const isUsual = ++this.#running <= WINDOW.callsMin;
     try {
       return await ask();
     } finally {
-      this.#adjustLimit(this.#now() - askedAt);
+      this.#adjustLimit(this.#now() - askedAt, isUsual);
       this.#running--;
+      if (this.line.size > 0) this.line.onServed(this.#now());
       this.#startWaiting();
     }
   }
 
-  #adjustLimit(tookMs: number): void {
-    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
-    const isPrompt = tookMs <= Math.max(WINDOW.promptMs, 2 * this.#fastestMs) && tookMs < TIMEOUTS.appAnswerMs / 2;
-    if (!isPrompt) this.#limit = Math.max(WINDOW.callsMin, this.#limit - 1);
-    else if (2 * this.#running >= this.#limit) this.#limit++;
+  /** Each answer counts by its duration, because a hook that answers at once says nothing about one that asks a database. */
+  #adjustLimit(tookMs: number, isUsual: boolean): void {
+    if (isUsual) this.#usual = { ms: this.#usual.ms + tookMs, squares: this.#usual.squares + tookMs ** 2 };
+    const usualMs = this.#usual.squares / this.#usual.ms || 0;
+    const { factor, msMin, msMax } = WINDOW.prompt;
+    const weight = tookMs / Math.min(msMax, Math.max(msMin, factor * usualMs));
+    if (weight > 1) this.#limit = Math.max(WINDOW.callsMin, this.#limit - weight);
+    else if (2 * this.#running >= this.#limit) this.#limit += factor * weight;
   }
 
   readonly #onStuck = (): void => {
@@ -99,26 +110,32 @@ export class HookCalls {
       const call = this.line.take(this.#now())!;
       clearTimeout(call.timer);
       if (call.caller.isGone()) call.refuse(GONE);
-      else {
-        this.line.onServed(this.#now());
-        call.start();
-      }
+      else call.start();
     }
     clearTimeout(this.#stuckTimer);
     this.#stuckTimer = this.line.size > 0 ? setTimeout(this.#onStuck, WINDOW.stuckMs).unref() : undefined;
-    if (this.#running === 0) [this.#limit, this.#fastestMs] = [WINDOW.callsMin, Number.POSITIVE_INFINITY];
+    if (this.#running === 0) [this.#limit, this.#usual] = [WINDOW.callsMin, { ms: 0, squares: 0 }];
   }
 
-  #expire(call: WaitingCall): void {
+  #check(call: WaitingCall): void {
+    const isGone = call.caller.isGone();
+    const leftMs = call.expiresAt - this.#now();
+    if (!isGone && leftMs > 0) {
+      call.timer = setTimeout(() => this.#check(call), Math.min(leftMs, CHECK_MS)).unref();
+      return;
+    }
     this.line.delete(call);
-    if (call.caller.isGone()) return call.refuse(GONE);
+    call.refuse(isGone ? GONE : this.#comeBackLater());
+  }
+
+  #comeBackLater(): ComeBackLater {
     this.#warn(
       'clients are refused for now, because authenticate, authorize or subscriptions cannot keep up with them',
     );
     const now = this.#now();
     // they return at twice the measured rate, so that the app is never idle
     this.#lastReturnAt = Math.max(this.#lastReturnAt, now) + 1_000 / (2 * this.line.perSecond);
-    call.refuse(new ComeBackLater(Math.round(this.#lastReturnAt - now) % RETRY_AFTER_MAX_MS));
+    return new ComeBackLater(Math.round(this.#lastReturnAt - now) % RETRY_AFTER_MAX_MS);
   }
 }
 

@@ -185,7 +185,7 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
     // timers run before input is read, and input may be paused, so the node may be the one that is late
     const check = (): void => {
       if (this.#identifyTimer !== timer || this.isClosed) return;
-      if (this.isPaused) timer.refresh();
+      if (this.isPaused && !this.isInDebt) timer.refresh();
       else onLate();
     };
     const timer = setTimeout(() => setImmediate(check), LIMITS.handshakeMs);

@@ -60,7 +60,8 @@ export class NewConnections {
     const newcomer = this.line.take(performance.now());
     if (newcomer === undefined) return this.#endBatch();
     newcomer.socket.off('end', newcomer.onGone).off('close', newcomer.onGone);
-    newcomer.serve();
+    // a socket that was closed in this turn has not emitted `close` yet
+    if (!newcomer.socket.destroyed) newcomer.serve();
     // Node.js computes the handshake in a tick, whose time must count too
     process.nextTick(this.#onServed);
   }

@@ -25,11 +25,17 @@ class App {
     this.#answerMs = answerMs;
   }
 
-  connect(count: number, { isUrgent = false, isGone = (): boolean => false, hangs = false } = {}): void {
+  connect(count: number, { isUrgent = false, isGone = (): boolean => false, hangs = false, channels = 0 } = {}): void {
     const ask = hangs ? () => new Promise<void>(() => undefined) : () => this.#answer();
+    const authorizeAtOnce = () =>
+      this.#calls.run(
+        async () => true,
+        () => ({ source: '', isUrgent: true, isGone }),
+      );
     for (let i = 0; i < count; i++) {
       this.#calls
         .run(ask, () => ({ source: '', isUrgent, isGone }))
+        .then(() => Promise.all(Array.from({ length: channels }, authorizeAtOnce)))
         .then(
           () => this.results.push({ at: this.now }),
           (error: Error) => this.results.push({ at: this.now, error }),
@@ -57,21 +63,26 @@ class App {
 test.beforeEach(() => mock.timers.enable({ apis: ['setTimeout'] }));
 test.afterEach.always(() => mock.timers.reset());
 
-test.serial('a small pool is kept busy, but its queue stays short', async (t) => {
-  const app = new App(10, 50);
-  app.connect(3_000);
-  await app.runUntil(3_000);
-  t.is(app.now, 15_000);
-  t.true(app.longestMs < 1_000, `${app.longestMs} ms`);
-  t.false(app.results.some(({ error }) => error));
-});
+for (const [besides, channels] of [
+  ['', 0],
+  [', although another hook answers at once', 5],
+] as const) {
+  test.serial(`a small pool is kept busy, but its queue stays short${besides}`, async (t) => {
+    const app = new App(10, 50);
+    app.connect(3_000, { channels });
+    await app.runUntil(3_000);
+    t.is(app.now, 15_000);
+    t.true(app.longestMs < 1_000, `${app.longestMs} ms`);
+    t.false(app.results.some(({ error }) => error));
+  });
 
-test.serial('an app that is slow but has room soon gets many questions at a time', async (t) => {
-  const app = new App(2_000, 800);
-  app.connect(2_000);
-  await app.runUntil(2_000);
-  t.true(app.now <= 7 * 800, `${app.now} ms`);
-});
+  test.serial(`an app that is slow but has room soon gets many questions at a time${besides}`, async (t) => {
+    const app = new App(2_000, 800);
+    app.connect(2_000, { channels });
+    await app.runUntil(2_000);
+    t.true(app.now <= 7 * 800, `${app.now} ms`);
+  });
+}
 
 test.serial('the app is not asked about clients that have left', async (t) => {
   const app = new App(10, 50);
