@@ -38,9 +38,10 @@ const STEADY_SHARE = 0.9;
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
  * hardly ever idle since its last grants, it halves its pace of moves, and otherwise doubles it. The lowest pace is below the 50
- * connections a second that a new node was seen to accept while it had to wait for a processor core.
+ * connections a second that a new node was seen to accept while it had to wait for a processor core. Moves also leave half of the
+ * rate that the node has measured to clients without a connection.
  */
-const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
+const PACE = { busyAbove: 0.9, perSecondMin: 40, shareOfMeasured: 0.5 } as const;
 
 export interface MovesParts extends DeliveryParts {
   readonly balance: ClientBalance;
@@ -253,11 +254,13 @@ export class SessionMoves {
     // a leaving node gets the full rate, because the clients that it has not moved by its deadline would all come at once
     const isLeaving = (id: NodeId): boolean => this.#parts.membership.get(id)?.record.state === 'draining';
     if ([...this.#requests.keys()].some(isLeaving)) return this.perSecond;
+    const { newcomers } = this.#parts.ports;
     // clients without a connection come first
-    if (this.#parts.ports.newcomers?.isStorm()) return 0;
-    if (busy === undefined) return this.perSecond;
+    if (newcomers?.isStorm()) return 0;
+    const limit = Math.min(this.perSecond, PACE.shareOfMeasured * (newcomers?.perSecond() ?? Number.POSITIVE_INFINITY));
+    if (busy === undefined) return limit;
     const pace = busy > PACE.busyAbove ? this.#pace / 2 : this.#pace * 2;
-    this.#pace = Math.min(this.perSecond, Math.max(PACE.perSecondMin, pace));
+    this.#pace = Math.min(limit, Math.max(PACE.perSecondMin, pace));
     return this.#pace;
   }
 }

@@ -64,12 +64,14 @@ export class WaitingLine<T> {
     return (this.#urgent.take(now) ?? this.#ordinary.take(now))?.session;
   }
 
-  /** Call it when the client from `take` has been served, and the next could be. */
+  /** Call it when a client has been served, and the next could be. */
   onServed(now: number): void {
     this.#sample.ms += now - this.#countedUpTo;
     this.#countedUpTo = now;
     if (++this.#sample.served < SAMPLES.size) return;
-    this.#rates = [...this.#rates, (1_000 * SAMPLES.size) / this.#sample.ms].slice(-SAMPLES.kept);
+    // in a crowd, the latest sample shows what the node can do now
+    const earlier = this.isCrowded(now) ? [] : this.#rates;
+    this.#rates = [...earlier, (1_000 * SAMPLES.size) / this.#sample.ms].slice(-SAMPLES.kept);
     this.#sample = { served: 0, ms: 0 };
   }
 }

@@ -23,6 +23,17 @@ test('the rate counts only the time in which clients wait, and one pause does no
   t.is(line.perSecond, 500);
 });
 
+test('the rate falls at once if a crowd is served more slowly', (t) => {
+  const line = new WaitingLine<number>();
+  for (let i = 0; i < 200; i++) line.add(i, ANYONE, 0);
+  for (let [i, now] = [0, 0]; i < 128; i++) {
+    line.take(now);
+    now += i < 64 ? 1 : 20;
+    line.onServed(now);
+  }
+  t.is(line.perSecond, 50);
+});
+
 test('a line is crowded only if many clients keep it occupied, and stays so through a lull', (t) => {
   const line = new WaitingLine<number>();
   line.add(-1, ANYONE, 0);
