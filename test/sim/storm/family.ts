@@ -33,6 +33,6 @@ export const FAMILY: Family<StormScenario, StormOutcome> = {
   mutants: MUTANTS.map((mutant) => ({
     ...mutant,
     detect: () =>
-      firstViolation({ seedsMax: 3 }, (seed) => runStorm(makeStormScenario(seed, 'surprised')).violations[0]),
+      firstViolation({ seedsMax: 3 }, (seed) => runStorm(makeStormScenario(seed, 'impatient')).violations[0]),
   })),
 };

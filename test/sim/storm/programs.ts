@@ -1,4 +1,5 @@
 /** A node that can open only so many connections a second, and the real client, whose socket opens when the node has served it. */
+import { CLOSE, CLOSED_ABNORMALLY } from '../../../lib/base/errors.js';
 import { ClientCore } from '../../../lib/client/core/core.js';
 import type { ConnectionPorts } from '../../../lib/client/core/ports.js';
 import { WaitingLine } from '../../../lib/core/clients/session/waiting-line.js';
@@ -8,6 +9,9 @@ import type { ProcessPorts, Program } from '../world-hosts.js';
 
 /** A client sends this to begin a connection, and the node sends it back when the connection is open. */
 const HANDSHAKE = 'handshake';
+/** The timeout of Centrifugo's client, which does not grow. */
+const IMPATIENT_MS = 5_000;
+const NEVER = Number.POSITIVE_INFINITY;
 
 export interface Capacity {
   /** How long the node now takes for one handshake. */
@@ -40,7 +44,7 @@ export class LimitedNodeProgram extends DeliveryNodeProgram {
   }
 
   override nextWakeAt(): number {
-    return Math.min(super.nextWakeAt(), this.#serving?.doneAt ?? Number.POSITIVE_INFINITY);
+    return Math.min(super.nextWakeAt(), this.#serving?.doneAt ?? NEVER);
   }
 
   override tick(now: number): void {
@@ -61,32 +65,44 @@ export class LimitedNodeProgram extends DeliveryNodeProgram {
   }
 }
 
-export class UserProgram extends ConnectedProgram implements Program {
+interface Habits {
+  readonly urls: readonly string[];
+  readonly roundTripsMs: number;
+  readonly isImpatient: boolean;
+}
+
+export class ReturningUser extends ConnectedProgram implements Program {
   protected core: ClientCore;
   /** How many connections it has begun. */
   attempts = 0;
+  /** How many of them have opened. */
+  opened = 0;
   /** How often its subscription has become active. */
   subscriptions = 0;
   /** What it has received: the data of messages, and `gap`. */
   readonly received: unknown[] = [];
   readonly user: string;
   readonly #connections: ConnectionPorts = this.connectionPorts();
-  readonly #roundTripsMs: number;
-  /** Connections whose handshake the node has computed, and when their last round trip ends. */
-  readonly #opening: { readonly conn: number; readonly at: number }[] = [];
+  readonly #habits: Habits;
+  /** Connections that have reached a node, but are not open yet. */
+  readonly #opening = new Map<number, { opensAt: number; readonly givesUpAt: number }>();
 
-  constructor(user: string, urls: readonly string[], roundTripsMs: number, ports: ProcessPorts) {
+  constructor(user: string, habits: Habits, ports: ProcessPorts) {
     super(ports);
-    this.#roundTripsMs = roundTripsMs;
+    this.#habits = habits;
     this.user = user;
     const ignore = (): void => undefined;
     this.core = new ClientCore(
-      { urls, user },
+      { urls: habits.urls, user },
       {
         ...this.#connections,
         open: (conn, url) => {
           this.attempts++;
           this.#connections.open(conn, url);
+        },
+        close: (conn, code, reason) => {
+          this.#opening.delete(conn);
+          this.#connections.close(conn, code, reason);
         },
         onSubscribed: () => void this.subscriptions++,
         onMessage: (_channel, { data }) => void this.received.push(data),
@@ -111,22 +127,34 @@ export class UserProgram extends ConnectedProgram implements Program {
   }
 
   tick(now: number): void {
-    while (this.#opening[0] !== undefined && this.#opening[0].at <= now)
-      this.core.onOpen(this.#opening.shift()!.conn, now);
+    for (const [conn, { opensAt, givesUpAt }] of [...this.#opening]) {
+      if (now < Math.min(opensAt, givesUpAt)) continue;
+      this.#opening.delete(conn);
+      if (opensAt <= givesUpAt) {
+        this.opened++;
+        this.core.onOpen(conn, now);
+      } else {
+        this.#connections.close(conn, CLOSE.normal, '');
+        this.core.onClose(conn, CLOSED_ABNORMALLY, 'no answer in time', now);
+      }
+    }
     this.core.tick(now);
     this.endTurn(now);
   }
 
   nextWakeAt(): number {
-    return Math.min(this.core.nextWakeAt(), this.#opening[0]?.at ?? Number.POSITIVE_INFINITY);
+    const times = [...this.#opening.values()].flatMap(({ opensAt, givesUpAt }) => [opensAt, givesUpAt]);
+    return Math.min(this.core.nextWakeAt(), ...times);
   }
 
-  protected override onReached(conn: number): void {
+  protected override onReached(conn: number, now: number): void {
+    this.#opening.set(conn, { opensAt: NEVER, givesUpAt: this.#habits.isImpatient ? now + IMPATIENT_MS : NEVER });
     this.sendText(conn, HANDSHAKE);
   }
 
   protected override onText(conn: number, text: string, now: number): void {
-    if (text === HANDSHAKE) this.#opening.push({ conn, at: now + this.#roundTripsMs });
-    else super.onText(conn, text, now);
+    if (text !== HANDSHAKE) return super.onText(conn, text, now);
+    const opening = this.#opening.get(conn);
+    if (opening !== undefined) opening.opensAt = now + this.#habits.roundTripsMs;
   }
 }

@@ -6,10 +6,13 @@ import type { SimOutcome, SimScenario, SimViolation } from '../family.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import { SeededRandom } from '../world-random.js';
-import { LimitedNodeProgram, UserProgram } from './programs.js';
+import { LimitedNodeProgram, ReturningUser } from './programs.js';
 
-/** `measured`: the nodes are always slow, so they know their rate. `surprised`: they become slow with the kill. */
-export const STORM_PROFILES = ['measured', 'surprised'] as const;
+/**
+ * `measured`: the nodes are always slow, so they know their rate. `surprised`: they become slow with the kill. `impatient`: besides,
+ * the users give up each attempt after 5 s, as other clients do.
+ */
+export const STORM_PROFILES = ['measured', 'surprised', 'impatient'] as const;
 
 export interface StormScenario extends SimScenario {
   readonly profile: (typeof STORM_PROFILES)[number];
@@ -32,9 +35,12 @@ export interface StormOutcome extends SimOutcome {
 const NODES = 3;
 const VICTIM = 2;
 const USERS_START_MS = 3_000;
-/** A storm may last this much longer than `leastMs`. The constant covers a client's last timeout and backoff. */
-const SLACK = { factor: 1.25, ms: 20_000 } as const;
-const HANDSHAKES_PER_USER_MAX = 1.2;
+/** By then the other nodes have taken over. */
+const PUBLISH_AFTER_MS = 3_000;
+/** A storm may last this much longer than `leastMs`. The constant covers noticing a silent node, and a last timeout and backoff. */
+const SLACK = { factor: 1.25, ms: 30_000 } as const;
+/** Of the handshakes, this share may be for users that give up before their last round trip ends. */
+const WASTED_SHARE_MAX = 0.2;
 /** Time in which users that were admitted by another node than their home have moved there. */
 const MOVING_MS_PER_LEAST_MS = 4;
 
@@ -48,14 +54,15 @@ export function runStorm(scenario: StormScenario, onTraceLine?: (line: string) =
   const state = { isSlow: scenario.profile === 'measured', handshakes: 0 };
   const world = createWorld(scenario, state, onTraceLine);
   const programOf = (host: number) => world.hosts[host]!.process!.program;
-  const users = world.hosts.slice(NODES).map(({ index }) => programOf(index) as UserProgram);
+  const users = world.hosts.slice(NODES).map(({ index }) => programOf(index) as ReturningUser);
   const returning = users.filter(({ node }) => node === programOf(VICTIM).id);
-  for (const user of users) [user.attempts, user.subscriptions] = [0, 0];
+  for (const user of users) [user.attempts, user.opened, user.subscriptions] = [0, 0, 0];
   [state.isSlow, state.handshakes] = [true, 0];
 
   const killedAt = world.now;
-  world.stop(VICTIM, 'kill');
-  world.run(killedAt + 500);
+  // users notice a silent node one by one, so they come and give up all the time, instead of in waves
+  world.stop(VICTIM, scenario.seed % 2 === 0 ? 'silence' : 'kill');
+  world.run(killedAt + PUBLISH_AFTER_MS);
   const survivor = programOf(0) as LimitedNodeProgram;
   world.call(world.hosts[0]!.process!, () => publishToEach(survivor, returning));
   const leastMs = (1_000 * returning.length) / (NODES - 1) / scenario.handshakesPerSecond;
@@ -68,8 +75,12 @@ export function runStorm(scenario: StormScenario, onTraceLine?: (line: string) =
   const violations: SimViolation[] = [];
   const check = (rule: string, holds: boolean, what: string) => holds || violations.push({ rule, what });
   check('a storm ends', missing() === 0, `${missing()} of ${returning.length} users are not back after ${tookMs} ms`);
-  const isFrugal = handshakes <= HANDSHAKES_PER_USER_MAX * returning.length;
-  check('no work for users that have left', isFrugal, `${handshakes} handshakes for ${returning.length} users`);
+  const wasted = handshakes - users.reduce((sum, user) => sum + user.opened, 0);
+  check(
+    'no work for users that have left',
+    wasted <= WASTED_SHARE_MAX * handshakes,
+    `${wasted} of ${handshakes} handshakes`,
+  );
 
   const { table } = survivor.core.placement;
   const away = (): number =>
@@ -87,7 +98,7 @@ export function runStorm(scenario: StormScenario, onTraceLine?: (line: string) =
 
 /** Returns a world in which all users have been connected for a while. */
 function createWorld(
-  { seed, users, handshakesPerSecond, roundTripsMs }: StormScenario,
+  { seed, profile, users, handshakesPerSecond, roundTripsMs }: StormScenario,
   state: { isSlow: boolean; handshakes: number },
   onTraceLine?: (line: string) => void,
 ): World {
@@ -112,7 +123,7 @@ function createWorld(
     program: (ports) =>
       ports.host < NODES
         ? new LimitedNodeProgram(options, capacity, ports)
-        : new UserProgram(`user${ports.host}`, urls, roundTripsMs, ports),
+        : new ReturningUser(`user${ports.host}`, { urls, roundTripsMs, isImpatient: profile === 'impatient' }, ports),
   });
   const pauseMs = state.isSlow ? 1_000 / handshakesPerSecond : 2;
   for (const { index: host } of world.hosts) {
@@ -123,7 +134,7 @@ function createWorld(
 }
 
 /** Sends each user its own name. */
-function publishToEach(node: LimitedNodeProgram, users: readonly UserProgram[]): void {
+function publishToEach(node: LimitedNodeProgram, users: readonly ReturningUser[]): void {
   node.withCore((core, now) => {
     for (const { user } of users) {
       const message = { channel: `@${user}`, user: '', explicitId: user, publisher: '', seq: 0, data: `"${user}"` };
