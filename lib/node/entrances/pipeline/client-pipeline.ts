@@ -58,6 +58,7 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
   #identifyTimer: NodeJS.Timeout | null = null;
 
   protected abstract get isPaused(): boolean;
+  protected abstract allowLargeFrames(): void;
   abstract pause(): void;
   /** An implementation must check `mayRead` first. */
   abstract resume(): void;
@@ -206,7 +207,8 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
     this.#identifyTimer = null;
     this.context.boundary.guard(() => {
       const access = this.context.choices.isEnabled ? this.#withChoice(check(), firstConnectedAt) : check();
-      if (access instanceof Promise) this.waitFor(access, proceed, refuse, true);
+      // until its token is checked, a client may send only small frames, so the next one must stay unread
+      if (access instanceof Promise) this.waitFor(access, proceed, refuse, !this.context.authenticator.requiresTokens);
       else proceed(access);
     }, refuse)();
   }
@@ -214,11 +216,21 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
   async #withChoice(identified: Access | Promise<Access>, firstConnectedAt: number | undefined): Promise<Access> {
     const client = await identified;
     if (client.user === '') return client;
+    this.#watchForDeparture();
     return this.#whenAppHasRoom(client.user, async () => {
       const access = this.context.choices.attachTo(client);
       await choiceOf(access)?.ask(firstConnectedAt ?? access.firstConnectedAt);
       return access;
     });
+  }
+
+  /** Reads on during `waitFor`, as with `pausesAtNextFrame`, once the client is known. */
+  #watchForDeparture(): void {
+    const deferred = this.#deferred;
+    if (deferred === null || deferred.commands.some((command) => this.isPublish(command))) return;
+    this.allowLargeFrames();
+    deferred.pausesAtNextFrame = true;
+    this.resume();
   }
 
   /** For a client that is already identified, which goes before those that are not. @throws HalodError */

@@ -97,8 +97,12 @@ export abstract class WebSocketConnection<Command>
     allowance.spend(this, 0, 0);
   }
 
-  protected override admit(access: Access, placement: SessionPlacement): void {
+  protected allowLargeFrames(): void {
     limitPayload(this.#ws, frameBytesMaxOf(this.context.options));
+  }
+
+  protected override admit(access: Access, placement: SessionPlacement): void {
+    this.allowLargeFrames();
     // on a full node, only an app's connection is protected from being closed to free a file descriptor
     const { core, options } = this.context;
     const isAppWithKey = access.grants.isApp === true && options.apiKey.length > 0;

@@ -59,26 +59,31 @@ testWithOpenssl('a node does not compute TLS handshakes for clients that have le
   t.is(mostHandshakes, 1);
 });
 
-test.serial('authenticate is not called for clients that leave while they wait for it', async (t) => {
-  Object.assign(WINDOW, { stuckMs: 60_000 });
-  const asked: string[] = [];
-  let answer = (): void => undefined;
-  const answered = new Promise<void>((resolve) => (answer = resolve));
-  const authenticate = ({ url }: { url?: string }) => {
-    asked.push(url!);
-    return answered.then(() => null);
-  };
-  const node = await embed(t, { authenticate });
-  const connect = (name: string) => new TestSocket(t, `${node.url}/v1/ws?user=${name}`).opened();
-  const first = await Promise.all(Array.from({ length: WINDOW.callsMin }, () => connect('first')));
-  const leaving = await Promise.all(Array.from({ length: 5 }, () => connect('leaving')));
-  for (const { ws } of leaving) ws.close();
-  await Promise.all(leaving.map((socket) => socket.waitForClose()));
-  const last = await connect('last');
-  answer();
-  await Promise.all([...first, last].map((socket) => socket.waitFor('connected')));
-  t.deepEqual(asked.slice(first.length), ['/v1/ws?user=last']);
-});
+for (const hook of ['authenticate', 'subscriptions'] as const) {
+  test.serial(`${hook} is not called for clients that leave while they wait for it`, async (t) => {
+    Object.assign(WINDOW, { stuckMs: 60_000 });
+    let [asked, answer] = [0, (): void => undefined];
+    const answered = new Promise<void>((resolve) => (answer = resolve));
+    const ask = () => {
+      asked++;
+      return answered.then(() => (hook === 'authenticate' ? { user: 'ann' } : []));
+    };
+    const node = await embed(t, { [hook]: ask, ...(hook === 'subscriptions' && { tokenSecret: SECRET }) });
+    const connect = async (_: unknown, index: number) => {
+      const token = await createToken({ user: `user${index}`, secret: SECRET });
+      return new TestSocket(t, `${node.url}/v1/ws?token=${token}`).opened();
+    };
+    const first = await Promise.all(Array.from({ length: WINDOW.callsMin }, connect));
+    await until(() => asked === first.length, 'the app to be busy');
+    const leaving = await Promise.all(Array.from({ length: 5 }, connect));
+    for (const { ws } of leaving) ws.close();
+    await Promise.all(leaving.map((socket) => socket.waitForClose()));
+    const last = await connect(null, 0);
+    answer();
+    await Promise.all([...first, last].map((socket) => socket.waitFor('connected')));
+    t.is(asked, first.length + 1);
+  });
+}
 
 test.serial('a client may connect, publish and close in one go while authenticate takes its time', async (t) => {
   const authenticate = () => new Promise((resolve) => setTimeout(resolve, 50, { user: 'alice' }));
