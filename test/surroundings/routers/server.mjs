@@ -4,7 +4,7 @@ import { initTRPC, TRPCError, tracked } from '@trpc/server';
 import { fetchRequestHandler } from '@trpc/server/adapters/fetch';
 import { Hono } from 'hono';
 import { z } from 'zod';
-import { createNode, toEventStream } from '../../../dist/lib/bundled/halod.js';
+import { createNode, HalodError, toEventStream } from '../../../dist/lib/bundled/halod.js';
 import { evaluate, readBlocks } from '../../../dist/test/docs/recipes.js';
 
 const blocks = (await readBlocks()).filter(({ page }) => page === 'docs/recipes.md');
@@ -17,7 +17,7 @@ const node = await createNode({ server, seeds, anonymous: false, handleSignals: 
 
 await evaluate(recipe('toEventStream('), { app, node, toEventStream, mayRead: (_request, room) => room === 'room:1' });
 const trpc = initTRPC.create();
-const given = { node, protectedProcedure: trpc.procedure, TRPCError, tracked, z };
+const given = { node, protectedProcedure: trpc.procedure, HalodError, TRPCError, tracked, z };
 const router = trpc.router({ onMessage: await evaluate(recipe('tracked('), given, 'onMessage') });
 app.all('/trpc/*', (c) => fetchRequestHandler({ endpoint: '/trpc', req: c.req.raw, router }));
 app.get('/', (c) => c.html('<!doctype html>'));
