@@ -3,11 +3,13 @@ import type { ClientAccess } from '../../core/clients/access/revocations.js';
 import type { Core } from '../../core/core.js';
 import type { Boundary } from '../process/boundary.js';
 import type { Authorizer } from './auth/authorizer.js';
+import type { HookCaller, HookCalls } from './auth/hook-calls.js';
 import { choiceOf } from './chosen/choice.js';
 import type { UserLog } from './logs/user-log.js';
 
 export interface ReadingContext {
   readonly core: Core;
+  readonly hookCalls: Pick<HookCalls, 'run'>;
   readonly authorizer: Authorizer;
   readonly userLog: UserLog;
   readonly boundary: Boundary;
@@ -20,9 +22,13 @@ export async function allowReading(
   context: ReadingContext,
 ): Promise<void> {
   const choice = choiceOf(client);
-  if (choice !== undefined && !channels.every((channel) => context.core.permissions.maySubscribe(client, channel)))
+  const mayReadAll = (): boolean => channels.every((channel) => context.core.permissions.maySubscribe(client, channel));
+  if (choice !== undefined && !mayReadAll())
     await logIfUndecided(choice.askUnlessCached(client.firstConnectedAt), client, channels, context);
-  await logIfUndecided(context.authorizer.ask(client, 'subscribe', channels), client, channels, context);
+  const ask = async (): Promise<unknown> => context.authorizer.ask(client, 'subscribe', channels);
+  const describe = (): HookCaller => ({ source: client.user, isUrgent: true, isGone: () => false });
+  const mustAsk = client.grants.decisions !== undefined && !mayReadAll();
+  await logIfUndecided(mustAsk ? context.hookCalls.run(ask, describe) : null, client, channels, context);
   for (const channel of channels) checkMayRead(client, channel, context);
 }
 

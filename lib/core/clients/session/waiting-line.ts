@@ -6,6 +6,8 @@ import { FairQueue } from './fair-queue.js';
 
 /** Clients are served in the order of their arrival until they have waited this long. */
 const FRESH_MS = 250;
+/** Urgent waiters may never stop coming, as with long-polls, so an ordinary one is served at least this often. */
+const STARVED_AFTER_MS = 500;
 /**
  * A line is crowded once it has not been empty for `afterMs`, in which this many clients have come. It stays so for
  * `lingerMs`, because clients that give up together also come back together, with a lull in between.
@@ -17,13 +19,14 @@ const SAMPLES = { size: 64, kept: 4 } as const;
 export interface Waiter {
   /** Waiters with different sources take turns. It is an address or a user, or '' if that is unknown. */
   readonly source: string;
-  /** Urgent waiters are served before all others. */
+  /** Urgent waiters are served before all others, unless those are starved. */
   readonly isUrgent: boolean;
 }
 
 export class WaitingLine<T> {
   readonly #urgent = new FairQueue<T, never>(FRESH_MS);
   readonly #ordinary = new FairQueue<T, never>(FRESH_MS);
+  #ordinaryTurnAt = 0;
   #sinceEmpty = { at: 0, arrivals: 0 };
   #crowdedUntil = Number.NEGATIVE_INFINITY;
   /** The time until here is counted in `#sample`. */
@@ -61,7 +64,10 @@ export class WaitingLine<T> {
 
   take(now: number): T | undefined {
     this.isCrowded(now);
-    return (this.#urgent.take(now) ?? this.#ordinary.take(now))?.session;
+    const isStarved = this.#ordinary.size > 0 && now - this.#ordinaryTurnAt >= STARVED_AFTER_MS;
+    if (this.#urgent.size > 0 && !isStarved) return this.#urgent.take(now)!.session;
+    this.#ordinaryTurnAt = now;
+    return this.#ordinary.take(now)?.session;
   }
 
   /** Call it when a client has been served, and the next could be. */

@@ -11,7 +11,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { type Waiter, WaitingLine } from '../../../core/clients/session/waiting-line.js';
 
 export const WINDOW = {
-  callsMin: 32,
+  callsMin: 16,
   /** An answer is prompt if it takes at most `factor` times as long as is usual with `callsMin` calls, within these bounds. */
   prompt: { factor: 1.5, msMin: 250, msMax: 2_500 },
   /** If no answer comes for this long, the limit grows, because calls that hang must not block all other clients. */

@@ -11,6 +11,16 @@ test('a health check is served before a crowd, and before the rest of what a pro
   t.deepEqual([line.take(0), line.take(0)], ['proxied 0', 'health check']);
 });
 
+test('urgent waiters that never stop coming leave the others two turns a second', (t) => {
+  const line = new WaitingLine<string>();
+  for (let i = 0; i < 100; i++) line.add(`new ${i}`, ANYONE, 0);
+  const served = Array.from({ length: 200 }, (_, i) => {
+    line.add(`poll ${i}`, { source: '', isUrgent: true }, 10 * (i + 1));
+    return line.take(10 * (i + 1))!;
+  });
+  t.is(served.filter((name) => name.startsWith('new')).length, 4);
+});
+
 test('the rate counts only the time in which clients wait, and one pause does not lower it', (t) => {
   const line = new WaitingLine<number>();
   t.is(line.perSecond, Number.POSITIVE_INFINITY);
