@@ -147,7 +147,7 @@ export class ChannelReaders {
     if (user !== '') {
       const own = this.#openOwnReader(user);
       // the node subscribes to this channel automatically, but `connect` only had the right position if the client knew its user
-      c.expectAnswer(own.channel, own);
+      c.expectAnswer(own.channel, own, c.resumedNothing);
       const isResumed = c.resumedReader ? c.resumedReader === own : own.resumeAfter === 'now';
       if (!isResumed || own.members) this.#subscribeOn(c, own, own.resumeAfter);
     }
@@ -273,6 +273,9 @@ export class ChannelReaders {
   onSubscribed(c: Connection, m: ServerMessageOf<'subscribed'>, now: number): void {
     const reader = c.onAnswer(m.channel);
     if (reader) {
+      // during a move, the other connection has answered first with an earlier position, and what lies between would be lost
+      const wasOvertaken = c.channels.get(m.channel)!.hadNoPosition && reader.knownPosition !== undefined;
+      if (wasOvertaken && !reader.covers(m.position)) return this.#subscribeOn(c, reader, reader.resumeAfter);
       reader.onSubscribed(m.position);
       this.#notResumed.delete(m.channel);
       c.channels.get(m.channel)!.lagsBehind = c === this.#manager.next && reader.position !== m.position;

@@ -16,6 +16,8 @@ export interface ConnectionChannel {
   unanswered: number;
   /** The subscription began during a move, at a position that the old connection has already passed. */
   lagsBehind?: boolean;
+  /** The client has subscribed without a position, so the node chooses where to begin. */
+  readonly hadNoPosition: boolean;
 }
 
 export interface ConnectionTarget {
@@ -76,6 +78,8 @@ export class Connection {
   nodeUrl = '';
   /** The reader of the user's own channel, if its position was sent in `connect`. */
   resumedReader: ChannelReader | undefined;
+  /** That reader had no position yet. */
+  resumedNothing = false;
   readonly channels = new Map<string, ConnectionChannel>();
   readonly #ports: ConnectionPorts;
   /** How long to wait for the answer to a ping. It is longer if opening the socket showed that the network is slow. */
@@ -179,9 +183,13 @@ export class Connection {
   }
 
   /** Counts one more expected answer: to `subscribe` for `reader`, or to `unsubscribe` if `reader` is null. */
-  expectAnswer(channel: string, reader: ChannelReader | null): void {
+  expectAnswer(
+    channel: string,
+    reader: ChannelReader | null,
+    hadNoPosition = reader?.knownPosition === undefined,
+  ): void {
     const unanswered = this.channels.get(channel)?.unanswered ?? 0;
-    this.channels.set(channel, { reader, unanswered: unanswered + 1 });
+    this.channels.set(channel, { reader, unanswered: unanswered + 1, hadNoPosition });
     if (this.isOverHttp && !this.relay) this.firstReadDueAt ??= this.heardAt + TIMEOUTS.silenceMs + this.#graceMs;
   }
 

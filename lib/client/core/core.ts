@@ -107,6 +107,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
     const { user, hasApiKey } = this.#options;
     // with the API key, the node has already subscribed to the user's channel, and `after` would make it answer twice
     c.resumedReader = hasApiKey ? undefined : this.readers.own;
+    c.resumedNothing = c.resumedReader?.knownPosition === undefined;
     return { ...(user && { user }), ...(c.resumedReader && { after: c.resumedReader.resumeAfter }) };
   }
 

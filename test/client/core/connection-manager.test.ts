@@ -365,6 +365,28 @@ test('a move opens the new connection first, resumes everything there, then clos
   );
 });
 
+for (const channel of ['one', '@ann']) {
+  test(`a move that begins before ${channel} has a position skips nothing between the answers of the two nodes`, (t) => {
+    const s = new ScriptedClient(channel === '@ann' ? { user: 'ann' } : {}).start();
+    const user = channel === '@ann' ? 'ann' : '';
+    s.core.subscribe(channel);
+    const old = s.accept({ user });
+    s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 10_000 });
+    s.advance(1);
+    const newer = s.accept({ user });
+    s.takeSent(newer, 'subscribe');
+    s.receive(old, { type: 'subscribed', channel, position: `1~${L1}.1`, recovered: true });
+    s.receive(old, message(channel, 'm2', `${L1}.2`));
+    s.receive(newer, { type: 'subscribed', channel, position: `1~${L1}.4`, recovered: true });
+    s.receive(newer, message(channel, 'm5', `${L1}.5`));
+    t.like(s.takeSent(newer, 'subscribe'), [{ channel, after: `1~${L1}.2` }]);
+    s.receive(newer, { type: 'subscribed', channel, position: `1~${L1}.2`, recovered: true });
+    for (const n of [3, 4, 5]) s.receive(newer, message(channel, `m${n}`, `${L1}.${n}`));
+    t.deepEqual(s.seen, ['m2', 'm3', 'm4', 'm5']);
+    t.is(old.closedWith, CLOSE.normal);
+  });
+}
+
 test('a move that does not succeed in time leaves the client where it is', (t) => {
   const s = new ScriptedClient().start();
   s.core.subscribe('one');
