@@ -11,7 +11,6 @@ import { withAddedAge } from '../../../core/clients/session/publish-batch.js';
 import type { ClientMessage, ClientMessageOf } from '../../../wire/messages.js';
 import type { Access, Authenticator } from '../../access/auth/authenticator.js';
 import { CONNECTING } from '../../access/auth/callers.js';
-import type { HookCalls } from '../../access/auth/hook-calls.js';
 import type { PublishChecks } from '../../access/auth/publish-checks.js';
 import type { Turns } from '../../access/auth/turns.js';
 import { choiceOf } from '../../access/chosen/choice.js';
@@ -34,7 +33,6 @@ const READER_FRAME_BYTES = 4_096;
 const DEFERRED_COMMANDS_MAX = 4_096;
 
 export interface PipelineContext extends ConnectionContext {
-  readonly hookCalls: HookCalls;
   readonly authenticator: Authenticator;
   readonly choices: Choices;
   readonly publishChecks: PublishChecks;

@@ -11,6 +11,7 @@ import type { Entry } from '../../../wire/entry/entry.js';
 import type { ServerMessage } from '../../../wire/messages.js';
 import type { Access } from '../../access/auth/authenticator.js';
 import type { Authorizer } from '../../access/auth/authorizer.js';
+import type { HookCalls } from '../../access/auth/hook-calls.js';
 import type { TokenBearer, TokenExpiry } from '../../access/auth/token-expiry.js';
 import { type Choice, type ChoiceFollower, choiceOf } from '../../access/chosen/choice.js';
 import type { Allowance } from '../../access/limits/quotas.js';
@@ -30,6 +31,7 @@ export interface ConnectionContext extends CoreAccess {
   readonly pinger: Pinger;
   readonly backlog: ClientBacklogs;
   readonly authorizer: Authorizer;
+  readonly hookCalls: Pick<HookCalls, 'run'>;
   readonly expiry: TokenExpiry;
   readonly unreached: DeliveryWatcher;
   readonly userLog: UserLog;
