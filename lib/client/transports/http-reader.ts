@@ -70,7 +70,7 @@ const SHARED_WAIT_MS = 1_000;
 const LOSSY_WAIT_MS = 3_000;
 /** A client that may not keep a request open (tabs.ts) polls for only this long, and then pauses. */
 const BRIEF_WAIT_MS = 150;
-/** If the first bytes of a stream take longer, a proxy may be buffering them, so the client polls instead. */
+/** If the first bytes of a stream take longer, the client checks whether a proxy is buffering them, and then polls. */
 const FIRST_BYTES_MS = 5_000;
 /** Half of the URL length that nginx accepts. */
 const URL_CHARS_MAX = 4_000;
@@ -183,12 +183,19 @@ export class HttpReader {
   async #stream(batch: Batch, changed: AbortSignal): Promise<void> {
     const stream = new AbortController();
     this.#streams.add(stream);
-    const timer = setTimeout(() => {
+    let isWaiting = true;
+    const timer = setTimeout(async () => {
+      // if the app is just slow, this later request is answered after the stream; polls would burden the app further
+      await this.#host.checkUser().catch(() => {});
+      if (!isWaiting) return;
       this.#usesStreams = false;
       this.#closeStreams();
       this.restart();
     }, FIRST_BYTES_MS);
-    const stopTimer = (): void => clearTimeout(timer);
+    const stopTimer = (): void => {
+      isWaiting = false;
+      clearTimeout(timer);
+    };
     const onError = (error: Error): undefined => {
       stopTimer();
       if (!stream.signal.aborted) this.#host.fail(CLOSED_ABNORMALLY, error.message);

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer, request as forward, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { type Client, connect, type HalodError } from '../../../lib/client/index.js';
 import { type CreateNodeOptions, createNode } from '../../../lib/index.js';
@@ -138,3 +139,31 @@ test('a client that polls goes on as an anonymous reader once its login has ende
   await until(() => news.got.length > 0 && sport.got.length > 0);
   t.deepEqual([news.got, sport.got], [[1], [1]]);
 });
+
+for (const [cause, polls] of [
+  ['a proxy holds it back', true],
+  ['the app is slow', false],
+] as const) {
+  test(`if a stream is late because ${cause}, the client ${polls ? 'polls' : 'waits for it'}`, async (t) => {
+    // the app answers one query at a time
+    let queries = Promise.resolve();
+    const authenticate = async () => {
+      queries = queries.then(() => pause(200));
+      await queries;
+      return { user: 'ann' };
+    };
+    const { node, proxy, client } = await behindProxy(t, 'sse', { authenticate });
+    let [streams, hasPolled] = [0, false];
+    proxy.intercept = ({ url }) => {
+      hasPolled ||= url!.startsWith('/v1/poll');
+      if (!url!.includes('moves=1')) return false;
+      if (!polls && streams++ === 0) queries = pause(6_000);
+      return polls;
+    };
+    const { got, isAnswered } = read(client, 'room');
+    await isAnswered;
+    await node.publish('room', 'hi');
+    await until(() => got.length > 0);
+    t.is(hasPolled, polls);
+  });
+}
