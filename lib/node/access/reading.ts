@@ -20,13 +20,14 @@ export async function allowReading(
   client: ClientAccess,
   channels: readonly string[],
   context: ReadingContext,
+  isGone: () => boolean,
 ): Promise<void> {
   const choice = choiceOf(client);
   const mayReadAll = (): boolean => channels.every((channel) => context.core.permissions.maySubscribe(client, channel));
   if (choice !== undefined && !mayReadAll())
     await logIfUndecided(choice.askUnlessCached(client.firstConnectedAt), client, channels, context);
   const ask = async (): Promise<unknown> => context.authorizer.ask(client, 'subscribe', channels);
-  const describe = (): HookCaller => ({ source: client.user, isUrgent: true, isGone: () => false });
+  const describe = (): HookCaller => ({ source: client.user, isUrgent: true, isPatient: true, isGone });
   const mustAsk = client.grants.decisions !== undefined && !mayReadAll();
   await logIfUndecided(mustAsk ? context.hookCalls.run(ask, describe) : null, client, channels, context);
   for (const channel of channels) checkMayRead(client, channel, context);

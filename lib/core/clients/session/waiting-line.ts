@@ -21,11 +21,41 @@ export interface Waiter {
   readonly source: string;
   /** Urgent waiters are served before all others, unless those are starved. */
   readonly isUrgent: boolean;
+  /**
+   * A patient waiter is never late, as with the HTTP requests of clients. Those are repeated but not given up, and if a repeat
+   * overtakes a request, the client takes the request for lost and polls more often.
+   */
+  readonly isPatient?: boolean;
+}
+
+/** Waiters of the same urgency. Patient ones and others take turns. */
+class Lane<T> {
+  readonly #patient = new FairQueue<T, never>();
+  readonly #others = new FairQueue<T, never>(FRESH_MS);
+  #isPatientTurn = false;
+
+  get size(): number {
+    return this.#patient.size + this.#others.size;
+  }
+
+  add(item: T, { source, isPatient }: Waiter, now: number): void {
+    (isPatient ? this.#patient : this.#others).add(item, '', source, now);
+  }
+
+  delete(item: T): void {
+    this.#patient.delete(item);
+    this.#others.delete(item);
+  }
+
+  take(now: number): T | undefined {
+    this.#isPatientTurn = this.#patient.size > 0 && (!this.#isPatientTurn || this.#others.size === 0);
+    return (this.#isPatientTurn ? this.#patient : this.#others).take(now)?.session;
+  }
 }
 
 export class WaitingLine<T> {
-  readonly #urgent = new FairQueue<T, never>(FRESH_MS);
-  readonly #ordinary = new FairQueue<T, never>(FRESH_MS);
+  readonly #urgent = new Lane<T>();
+  readonly #ordinary = new Lane<T>();
   #ordinaryTurnAt = 0;
   #sinceEmpty = { at: 0, arrivals: 0 };
   #crowdedUntil = Number.NEGATIVE_INFINITY;
@@ -51,10 +81,10 @@ export class WaitingLine<T> {
     return now < this.#crowdedUntil;
   }
 
-  add(item: T, { source, isUrgent }: Waiter, now: number): void {
+  add(item: T, waiter: Waiter, now: number): void {
     if (this.size === 0) [this.#sinceEmpty, this.#countedUpTo] = [{ at: now, arrivals: 0 }, now];
     this.#sinceEmpty.arrivals++;
-    (isUrgent ? this.#urgent : this.#ordinary).add(item, '', source, now);
+    (waiter.isUrgent ? this.#urgent : this.#ordinary).add(item, waiter, now);
   }
 
   delete(item: T): void {
@@ -65,9 +95,9 @@ export class WaitingLine<T> {
   take(now: number): T | undefined {
     this.isCrowded(now);
     const isStarved = this.#ordinary.size > 0 && now - this.#ordinaryTurnAt >= STARVED_AFTER_MS;
-    if (this.#urgent.size > 0 && !isStarved) return this.#urgent.take(now)!.session;
+    if (this.#urgent.size > 0 && !isStarved) return this.#urgent.take(now);
     this.#ordinaryTurnAt = now;
-    return this.#ordinary.take(now)?.session;
+    return this.#ordinary.take(now);
   }
 
   /** Call it when a client has been served, and the next could be. */

@@ -75,8 +75,13 @@ export class Authorizer {
 
   /** A client begins with an upgrade or with `hello`. Its other requests, such as polls, go before those of new clients. */
   #callerOf(request: IncomingMessage): HookCaller {
-    const isNew = request.headers.upgrade !== undefined || /[?&]hello=/.test(request.url ?? '');
-    return { source: this.#ports.addressOf(request), isUrgent: !isNew, isGone: () => !request.socket.writable };
+    const isUpgrade = request.headers.upgrade !== undefined;
+    return {
+      source: this.#ports.addressOf(request),
+      isUrgent: !isUpgrade && !/[?&]hello=/.test(request.url ?? ''),
+      isPatient: !isUpgrade,
+      isGone: () => !request.socket.writable,
+    };
   }
 
   async #askWho(request: IncomingMessage): Promise<{ who: Who; info: string }> {

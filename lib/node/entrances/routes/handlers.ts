@@ -237,7 +237,7 @@ async function readerOf(call: Call, context: ChannelCallContext): Promise<Reader
   await loadChoice(call);
   let newer: object | undefined = newerChoiceFor(call);
   if (body?.formerlyChosen.length) newer ??= await removalsAmong(body.formerlyChosen, access, context);
-  if (newer === undefined) await allowReading(access, channels, context);
+  if (newer === undefined) await allowReading(access, channels, context, () => !request.socket.writable);
   // a refresh may have come meanwhile
   newer ??= newerChoiceFor(call);
   if (newer === undefined) return { request, response, target, access, channels, body, keeper: call.port.keeper };
@@ -254,8 +254,11 @@ function readByPattern(
 }
 
 /** @throws HalodError `forbidden` */
-async function readableChannelOf({ rest, target, access }: Call, context: ChannelCallContext): Promise<string> {
+async function readableChannelOf(
+  { request, rest, target, access }: Call,
+  context: ChannelCallContext,
+): Promise<string> {
   const channel = channelFrom(rest, target.query);
-  await allowReading(access, [channel], context);
+  await allowReading(access, [channel], context, () => !request.socket.writable);
   return channel;
 }

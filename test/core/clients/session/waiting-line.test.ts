@@ -21,6 +21,16 @@ test('urgent waiters that never stop coming leave the others two turns a second'
   t.is(served.filter((name) => name.startsWith('new')).length, 4);
 });
 
+test('patient waiters keep their order however long they wait, and take turns with the others', (t) => {
+  const line = new WaitingLine<string>();
+  for (const i of [1, 2, 3]) {
+    line.add(`request ${i}`, { ...ANYONE, isPatient: true }, 1_000 * i);
+    line.add(`socket ${i}`, ANYONE, 1_000 * i);
+  }
+  const served = Array.from({ length: 6 }, () => line.take(10_000));
+  t.deepEqual(served, ['request 1', 'socket 3', 'request 2', 'socket 2', 'request 3', 'socket 1']);
+});
+
 test('the rate counts only the time in which clients wait, and one pause does not lower it', (t) => {
   const line = new WaitingLine<number>();
   t.is(line.perSecond, Number.POSITIVE_INFINITY);

@@ -262,7 +262,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       await nextTurn();
       // each answer is charged to the quotas of the user and the address, which are in debt once they are overdrawn
       if (this.isInDebt) throw rateError();
-      await allowReading(session, [channel], context);
+      await allowReading(session, [channel], context, () => this.isClosed);
       const page = await queryHistory(context, channel, request);
       // check again, because the client may have been kicked meanwhile
       checkMayRead(session, channel, context);
