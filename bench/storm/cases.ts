@@ -24,7 +24,7 @@ export const TENFOLD: StormCase = { ...ABSORBED, name: 'tenfold', title: 'Ten ti
 export const STORM_CASES: readonly StormCase[] = [
   { ...USUAL, name: 'plain', title: 'A node dies', isSecure: false },
   { ...USUAL, name: 'tls', title: 'A node dies, TLS' },
-  { ...USUAL, name: 'heavy', title: 'A node dies, TLS, heavy load', users: 1_700, share: 0.1 },
+  { ...USUAL, name: 'heavy', title: 'A node dies, TLS, heavy load', users: 1_700, share: 0.1, seconds: 180 },
   { ...USUAL, name: 'deploy', title: 'A deploy without notice', start: deploy, isSecure: false },
   ABSORBED,
   TENFOLD,
