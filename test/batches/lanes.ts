@@ -42,7 +42,8 @@ const EXTENDED = [
   /^connectors\/(?:kafka|postgres|redis)/,
   /^node\/entrances\/(?:sockets|protocols\/centrifugo)\/|^cli\/workers/,
   /^process\/(?:descriptors|full-node|membership)/,
-  /^tutorial\/git-url/,
+  /^tutorial\/git-url|^package\/managers/,
+  /^adapters\/ai\/like-the-sdk|^cli\/(?:as-windows|garbage-collector)/,
 ];
 
 const COMPUTING_SETTINGS = {
