@@ -48,8 +48,8 @@ export async function withQuotas<T>(
       const group = join(parentGroup(), `halod-bench-${pid}`);
       mkdirSync(group);
       groups.push(group);
-      for (const [file, value] of Object.entries({ ...limits, 'cgroup.procs': pid }))
-        writeFileSync(join(group, file), `${value}`);
+      for (const [file, value] of Object.entries(limits)) writeFileSync(join(group, file), `${value}`);
+      moveTo(group, pid);
     }
     return await action();
   } finally {
@@ -58,8 +58,17 @@ export async function withQuotas<T>(
   }
 }
 
+/** The process may have ended since it was listed, as PostgreSQL's do when their connections close. */
+function moveTo(group: string, pid: number | string): void {
+  try {
+    writeFileSync(join(group, 'cgroup.procs'), `${pid}`);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
+}
+
 function removeGroup(group: string): void {
   for (const pid of readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean))
-    writeFileSync(join(ownGroup(), 'cgroup.procs'), pid);
+    moveTo(ownGroup(), pid);
   rmdirSync(group);
 }
