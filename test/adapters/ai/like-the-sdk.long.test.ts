@@ -140,6 +140,8 @@ async function play(app: AppChat, { ask = 'hi', next }: Situation, hasOtherTab =
   const asked = tab.chat.sendMessage({ text: ask });
   await (ask === 'hang' ? until(() => summaryOf(tab.chat).endsWith('Some text')) : asked.then(app.settle));
   await next?.(tab.chat, app);
+  // both tabs run a tool of the page, and if the other one continues first, this one's request is aborted in its favour
+  if (other && ask === 'use locate' && tab.calls[1] === 'aborted') tab.calls.splice(1, 1);
   const before = await look(tab);
   if (other) {
     const shownIn = ({ chat }: Tab): unknown => JSON.parse(JSON.stringify([chat.status, chat.messages]));
