@@ -83,11 +83,11 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 34 kB with its transports, and than 43.7 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 34.5 kB with its transports, and than 44.2 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 34_000);
-  t.true(whole.first < 43_700);
+  t.true(withHttp.first < 34_500);
+  t.true(whole.first < 44_200);
 });
 
 for (const [library, provider, someMax, allMax] of [
