@@ -20,12 +20,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [workflows, lint, types, package, site, python, test, long, extended]
+        stage: [workflows, lint, types, package, site, python, test, nodes, long, extended]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The tests install Debian's packages, create network namespaces and mount small disks.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --init --privileged --shm-size 1g
     steps:
       - uses: actions/checkout@v5
@@ -36,8 +36,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      # npm 10 builds again on `npm pack --ignore-scripts`, which tests call while other tests read the build.
-      - run: npm install --global npm@11
       # Git and Firefox refuse a repository and a home directory that belong to another user.
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
       - run: .ci/run ${{ matrix.stage }}
@@ -57,8 +55,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
-      - run: npm install --global npm@11
+          node-version: 24
       - run: npm ci
       # The folder stands for all quick and medium tests.
       - run: npm test ./test

@@ -22,15 +22,13 @@ const options = firstOption < 0 ? [] : paths.splice(firstOption);
 /** Resolves with a line for the summary. */
 async function run(lane: Lane): Promise<string> {
   const began = performance.now();
-  const isComputing = lane.name.endsWith('computing');
-  const node = (isComputing && process.env['COMPUTING_NODE']) || process.execPath;
   const colors = process.stdout.isTTY && process.stdout.hasColors() ? ['--color'] : [];
   const args = [AVA, '--config', writeConfig(`${suite}-${lane.name}`, lane), ...colors, ...options];
-  const ava = spawn(node, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+  const ava = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
   await once(ava, 'spawn');
   process.once('SIGTERM', () => ava.kill('SIGINT'));
   // Its workers then yield to tests that have deadlines. At the lowest priority, they would stand still on a busy machine.
-  if (isComputing) setPriority(ava.pid!, LOW_PRIORITY);
+  if (lane.name.endsWith('computing')) setPriority(ava.pid!, LOW_PRIORITY);
   // only whole lines, because the lanes share the output
   createInterface({ input: ava.stdout }).on('line', (line) => console.log(line));
   createInterface({ input: ava.stderr }).on('line', (line) => console.error(line));
