@@ -1,7 +1,7 @@
 /** Renders a `PageContent` with React, in StrictMode. */
 import React, { Fragment, createElement as h, type ReactNode, StrictMode } from 'react';
 import { flushSync } from 'react-dom';
-import { hydrateRoot } from 'react-dom/client';
+import { hydrateRoot, type Root } from 'react-dom/client';
 import { renderToString } from 'react-dom/server';
 import * as hooks from '../../lib/react/index.js';
 import { type AnyHook, childrenOf, type HookCall, type PageContent, type UiLibrary } from './library.js';
@@ -12,7 +12,12 @@ function Call(call: HookCall): ReactNode {
   return h(Fragment, null, h('p', null, call.text(result)), children);
 }
 
-function pageOf({ login, options, calls, isHidden }: PageContent): ReactNode {
+function OnCommit({ run }: { run(): void }): ReactNode {
+  React.useEffect(run, [run]);
+  return null;
+}
+
+function pageOf({ login, options, calls, isHidden }: PageContent, onCommit = (): void => {}): ReactNode {
   const children = calls.map((call, i) => h(Call, { key: call.hook + i, ...call }));
   const provider = h(hooks.HalodProvider, { key: login, ...options }, children);
   const mode = isHidden ? 'hidden' : 'visible';
@@ -20,6 +25,7 @@ function pageOf({ login, options, calls, isHidden }: PageContent): ReactNode {
     StrictMode,
     null,
     React.Activity ? h(React.Activity, { mode } as never, provider) : h(Fragment, null, provider),
+    h(OnCommit, { run: onCommit }),
   );
 }
 
@@ -28,7 +34,14 @@ export const library: UiLibrary = {
   canHide: !!React.Activity,
   renderOnServer: async (content) => renderToString(pageOf(content)),
   hydrate(target, content) {
-    const root = hydrateRoot(target, pageOf(content), { onRecoverableError: (error) => console.error(error) });
-    return { update: async (next) => flushSync(() => root.render(pageOf(next))), unmount: () => root.unmount() };
+    let root: Root;
+    // React would discard a render that it has not committed, and no user can act on such a page
+    const committed = new Promise<void>((resolve) => {
+      root = hydrateRoot(target, pageOf(content, resolve), { onRecoverableError: (error) => console.error(error) });
+    });
+    return {
+      update: (next) => committed.then(() => flushSync(() => root.render(pageOf(next)))),
+      unmount: () => root.unmount(),
+    };
   },
 };
