@@ -10,13 +10,12 @@
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { SLICE_MS, type Slices, type Work } from '../../core/runtime/slices.js';
 import { StallClock } from '../../core/runtime/stall-clock.js';
+import { AcceptRun } from './net/accept-run.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const STALL_CHECK_INTERVAL_MS = 1_000;
 /** The pause after a slow write, as a share of its duration. The limit is below the delay that membership counts as a stall. */
 const PAUSE = { share: 1 / 4, msMax: 100 } as const;
-/** A flush costs several times as much as accepting a connection, so in a storm this many turns share one. */
-const ACCEPTING_MAX = { turns: 64, ms: PAUSE.msMax } as const;
 
 export class Scheduler {
   /** Flushes the core, and returns the time at which the core's timer is due. */
@@ -33,10 +32,7 @@ export class Scheduler {
   #pauseMs = 0;
   #pausesUntil = 0;
   #pauseTimer: NodeJS.Timeout | null = null;
-  #hasAccepted = false;
-  /** Turns since the last flush that have only accepted a connection. */
-  #acceptingTurns = 0;
-  #flushedAt = 0;
+  readonly #acceptRun = new AcceptRun(() => this.now());
 
   /** Monotonic milliseconds, which also advance while the process is suspended. */
   readonly now: () => number;
@@ -72,9 +68,9 @@ export class Scheduler {
     slices.stretchNext(this.#pauseMs / SLICE_MS);
   }
 
-  /** More connections may be waiting, among them peers and health checks. The flush waits for them, within `ACCEPTING_MAX`. */
+  /** More connections may be waiting, among them peers and health checks. The flush waits for them. */
   onConnectionAccepted(): void {
-    this.#hasAccepted = true;
+    this.#acceptRun.onAccepted();
   }
 
   /** Can be followed by another `start()`. */
@@ -91,22 +87,15 @@ export class Scheduler {
   readonly #flushOrPause = (): void => {
     const pauseMs = this.#pausesUntil > 0 && this.#running ? this.#pausesUntil - this.now() : 0;
     if (pauseMs > 0) this.#pauseTimer = setTimeout(() => setImmediate(this.#flushNow), pauseMs);
-    else if (this.#hasAccepted && this.#mayAcceptMore()) setImmediate(this.#flushOrPause);
+    else if (this.#acceptRun.goesOn()) setImmediate(this.#flushOrPause);
     else this.#flushNow();
-    this.#hasAccepted = false;
   };
-
-  #mayAcceptMore(): boolean {
-    return ++this.#acceptingTurns < ACCEPTING_MAX.turns && this.now() < this.#flushedAt + ACCEPTING_MAX.ms;
-  }
 
   readonly #flushNow = (): void => {
     if (!this.#running) return;
     this.#flushRequested = false;
     const wakeAt = this.#flush();
     const now = this.now();
-    this.#acceptingTurns = 0;
-    this.#flushedAt = now;
     // the pause counts from here, because a snapshot may have been written after the journal
     this.#pausesUntil = this.#pauseMs > 0 ? now + this.#pauseMs : 0;
     this.#pauseMs = 0;

@@ -77,18 +77,25 @@ test.serial('a node that stops during a pause does not flush again', async (t) =
   t.is(await flushesAfter(100), 0);
 });
 
-test.serial('while connections keep coming, flushes wait for 64 of them or for 100 ms', async (t) => {
+test.serial('while connections keep coming, flushes wait for 400 ms or for 60 ms of CPU time', async (t) => {
+  let user = 0;
+  const cpuUsage = mock.method(process, 'cpuUsage', () => ({ user, system: 0 }));
+  t.teardown(() => cpuUsage.mock.restore());
   const { scheduler, flushesAfter } = busyNode(t, () => 10);
   await flushesAfter(0);
-  const flushesDuring = async (connections: number, msEach: number): Promise<number> => {
+  const flushesDuring = async (connections: number, msEach: number, cpuMsEach: number): Promise<number> => {
     let flushes = 0;
     for (let connection = 0; connection < connections; connection++) {
       scheduler.onConnectionAccepted();
+      user += cpuMsEach * 1_000;
       flushes += await flushesAfter(msEach, 1);
     }
     return flushes;
   };
-  t.is(await flushesDuring(3 * 64, 0), 3);
-  t.is(await flushesDuring(30, 10), 3);
+  t.is(await flushesDuring(3 * 61, 0, 1), 3);
+  t.is(await flushesDuring(3 * 41, 10, 0), 3);
+  // after a long turn too, a run is as long as any other
+  await flushesAfter(1_000, 0);
+  t.is(await flushesDuring(40, 10, 0), 0);
   t.is(await flushesAfter(0), TURNS);
 });

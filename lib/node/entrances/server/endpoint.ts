@@ -61,7 +61,7 @@ interface EndpointParts {
 
 export class HttpEndpoint {
   readonly lastAnswers: LastAnswers;
-  readonly newcomers = new NewConnections(() => this.context?.onConnectionAccepted());
+  readonly newcomers = new NewConnections(() => this.onConnectionAccepted());
   readonly #pipelining = new Pipelining();
   readonly #ports: EndpointPorts;
   /** By path. */
@@ -120,6 +120,12 @@ export class HttpEndpoint {
     const early = this.#earlyRequests ?? [];
     this.#earlyRequests = null;
     for (const answer of early) answer();
+  }
+
+  /** Keeps the next turns short, because more connections may be waiting. */
+  onConnectionAccepted(): void {
+    this.newcomers.onConnectionAccepted();
+    this.context?.onConnectionAccepted();
   }
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {

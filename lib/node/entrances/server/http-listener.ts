@@ -116,7 +116,7 @@ export class HttpListener {
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
-    this.endpoint.context?.onConnectionAccepted();
+    if (this.#tls === null) this.endpoint.onConnectionAccepted();
     // despite its type, it may be any stream that `acceptSocket` was given, and the fast path needs a real socket
     if (socket instanceof Socket) this.#fastPath.accept(socket);
     else this.#httpServer.emit('connection', socket);

@@ -1,5 +1,6 @@
 /** Runs a node below a path of the app's own server. All other requests and upgrades go to the app. */
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type EventEmitter, errorMonitor } from 'node:events';
 import { type IncomingMessage, type RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -21,6 +22,8 @@ const LISTEN_WAIT_MS = 10_000;
 const LISTEN_GUESS_MS = 200;
 /** Where a server keeps the paths that have a node. The symbol is global, because hot reloading may load this module twice. */
 const PATHS = Symbol.for('halod.paths');
+/** Reports each connection that a server of this process accepts. Those for the app share the node's backlog. */
+const ACCEPTED = 'net.server.socket';
 
 /**
  * Resolves with true once the server listens. Resolves with false if `listen` fails, or if the app has not called it,
@@ -97,7 +100,10 @@ export class ServerMount {
       checkNode,
     });
     this.#stopIntercepting = intercept(server, path, (...args) => this.#handle(...args));
+    subscribe(ACCEPTED, this.#onAccepted);
   }
+
+  readonly #onAccepted = (): void => this.endpoint.onConnectionAccepted();
 
   /** Resolves with the URL of the path once the app has made its server listen; with '' if the server has no port. */
   async listen(): Promise<string> {
@@ -146,6 +152,7 @@ export class ServerMount {
   /** The server stays open, because it belongs to the app. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    unsubscribe(ACCEPTED, this.#onAccepted);
     if (!this.#keepsPath) this.releaseIfClosed();
     this.#abortListen?.();
     // give the last bytes time to arrive

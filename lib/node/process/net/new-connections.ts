@@ -1,15 +1,13 @@
 /**
  * New connections wait here before the first step that is expensive: the TLS handshake, or else the upgrade to a WebSocket.
  *
- * They must not wait in the kernel, whose backlog serves the oldest first, shows no departures, and has health checks at its end.
- * Node.js accepts only one connection in each turn of the event loop. So while connections keep coming, turns only accept them.
- * The waiting ones are then served in batches, which also costs much less than one step for one client in each turn.
+ * They are served in batches, between the runs of turns that only accept connections. A batch also costs much less than one step
+ * for one client in each turn.
  */
 import type { Duplex } from 'node:stream';
 import { type Waiter, WaitingLine } from '../../../core/clients/session/waiting-line.js';
+import { AcceptRun, cpuMs } from './accept-run.js';
 
-/** A batch is served after this many arrivals in a row, even if more connections are coming. */
-const ARRIVALS_PER_BATCH_MAX = 128;
 /**
  * A batch ends when its turn has used this much CPU time, but serves at least one connection. The turn includes the later steps of
  * earlier batches, so the node begins no more connections than it can complete. By the clock, a quota would end most batches early.
@@ -27,12 +25,16 @@ export class NewConnections {
   readonly #onArrival: () => void;
   /** Arrivals of this turn. They join the line at its end, so that the next turn can read whether their clients have left. */
   #arrived: Newcomer[] = [];
-  #arrivalsSinceBatch = 0;
+  readonly #acceptRun = new AcceptRun(() => performance.now());
   /** Null while no connection waits. */
   #cpuMsBeforeTurn: number | null = null;
 
   constructor(onArrival: () => void) {
     this.#onArrival = onArrival;
+  }
+
+  onConnectionAccepted(): void {
+    this.#acceptRun.onAccepted();
   }
 
   /** Calls `serve` in a later turn, unless the client has closed the connection by then. `serve` must not throw. */
@@ -51,14 +53,13 @@ export class NewConnections {
   }
 
   readonly #onTurn = (): void => {
-    this.#arrivalsSinceBatch += this.#arrived.length;
-    if (this.#arrived.length > 0 && this.#arrivalsSinceBatch < ARRIVALS_PER_BATCH_MAX) this.#endTurn();
+    if (this.#acceptRun.goesOn()) this.#endTurn();
     else this.#serveNext();
   };
 
   #serveNext(): void {
     const newcomer = this.line.take(performance.now());
-    if (newcomer === undefined) return this.#endBatch();
+    if (newcomer === undefined) return this.#endTurn();
     newcomer.socket.off('end', newcomer.onGone).off('close', newcomer.onGone);
     // a socket that was closed in this turn has not emitted `close` yet
     if (!newcomer.socket.destroyed) newcomer.serve();
@@ -69,13 +70,8 @@ export class NewConnections {
   readonly #onServed = (): void => {
     this.line.onServed(performance.now());
     if (cpuMs() - this.#cpuMsBeforeTurn! < TURN_CPU_MS) this.#serveNext();
-    else this.#endBatch();
+    else this.#endTurn();
   };
-
-  #endBatch(): void {
-    this.#arrivalsSinceBatch = 0;
-    this.#endTurn();
-  }
 
   #endTurn(): void {
     const now = performance.now();
@@ -84,9 +80,4 @@ export class NewConnections {
     this.#cpuMsBeforeTurn = this.line.size === 0 ? null : cpuMs();
     if (this.line.size > 0) setImmediate(this.#onTurn);
   }
-}
-
-function cpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1_000;
 }

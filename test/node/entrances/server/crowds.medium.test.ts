@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { createNode, createToken } from '../../../../lib/index.js';
@@ -26,8 +27,7 @@ function abandonAttempts(url: string): void {
   execFileSync(process.execPath, ['--input-type=module', '-e', program, `${url.replace('http', 'ws')}/v1/ws?user=a`]);
 }
 
-async function embed(t: ExecutionContext, options: object = {}): Promise<Node> {
-  const server = createServer();
+async function embed(t: ExecutionContext, options: object = {}, server = createServer()): Promise<Node> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const node = await createNode({ server, ...options });
   t.teardown(() => node.close().finally(() => server.close()));
@@ -45,6 +45,28 @@ for (const [where, start] of [
     t.is(node.stats.clientsAccepted, 1);
   });
 }
+
+test.serial("a busy node lets the app's server empty its backlog, also of requests for the app", async (t) => {
+  const server = createServer((_request, response) => response.end());
+  const node = await embed(t, {}, server);
+  const accepted = new Set();
+  server.on('connection', (socket) => accepted.add(socket));
+  let flushes = 0;
+  const flush = node.core.flush.bind(node.core);
+  node.core.flush = (now) => {
+    if (accepted.size < 100) flushes++;
+    flush(now);
+  };
+  abandonAttempts(new URL(node.url).origin);
+  const published: Promise<unknown>[] = [];
+  for (let turn = 0; accepted.size < 100 && turn < 1_000; turn++) {
+    published.push(node.publish('news', turn));
+    await nextTurn();
+  }
+  await Promise.all(published);
+  t.true(accepted.size >= 100);
+  t.true(flushes < 50, `${flushes} flushes`);
+});
 
 testWithOpenssl('a node does not compute TLS handshakes for clients that have left', async (t) => {
   const authority = await Authority.make(t);
