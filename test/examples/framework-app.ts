@@ -1,4 +1,4 @@
-/** An app of examples/frameworks, installed with the packed halod, and the processes that its commands start. */
+/** A framework's app, installed with the packed halod, and the processes that its commands start. */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { ROOT } from '../architecture/sources.js';
 import { within } from '../node/running.js';
 import { environment, pack } from '../package/packed.js';
 
-/** SvelteKit and Nuxt need a newer Node than halod does. */
+/** Most of the frameworks need a newer Node than halod does. */
 const NODE =
   Number.parseInt(process.versions.node, 10) >= 24
     ? process.execPath
@@ -22,6 +22,8 @@ const VARIABLES = {
   NODE_ENV: undefined,
   HOST: '127.0.0.1',
   HOSTNAME: '127.0.0.1',
+  ASTRO_TELEMETRY_DISABLED: '1',
+  ASTRO_DISABLE_UPDATE_CHECK: 'true',
   NEXT_TELEMETRY_DISABLED: '1',
   NUXT_TELEMETRY_DISABLED: '1',
   NO_UPDATE_NOTIFIER: '1',
@@ -44,11 +46,12 @@ export class FrameworkApp {
     this.folder = folder;
   }
 
-  static async install(t: ExecutionContext, example: string): Promise<FrameworkApp> {
+  /** `source` is the app's folder, relative to the repository. */
+  static async install(t: ExecutionContext, source: string): Promise<FrameworkApp> {
     const { folder, packed } = await pack(t);
     const app = new FrameworkApp(t, join(folder, 'app'));
     const filter = (path: string): boolean => !path.endsWith('node_modules');
-    await cp(join(ROOT, 'examples/frameworks', example), app.folder, { recursive: true, filter });
+    await cp(join(ROOT, source), app.folder, { recursive: true, filter });
     await app.run(`npm install --prefer-offline --ignore-scripts --no-audit --no-fund ../${packed.filename}`);
     return app;
   }

@@ -12,6 +12,16 @@ import { balance } from '../node/balancer.js';
 import { call, post, within } from '../node/running.js';
 import { CHROMIUM } from '../programs.js';
 import { type AppCommand, FrameworkApp, HAS_NEW_NODE } from './framework-app.js';
+import {
+  AS_ALICE,
+  announce,
+  eventually,
+  KEY,
+  PATIENCE_MS,
+  siteAt,
+  statesAt,
+  untilBothServe,
+} from './framework-site.js';
 
 interface Framework {
   readonly example: string;
@@ -83,9 +93,6 @@ const FRAMEWORKS: Record<string, Framework> = {
   },
 };
 
-const PATIENCE_MS = 240_000;
-const KEY = 'the api key of this test';
-const AS_ALICE = { cookie: 'user=alice' };
 const frameworkTest = testsThatNeed(
   CHROMIUM && HAS_NEW_NODE,
   'install Chromium, and use Node 24 or run test/surroundings/runtimes/install',
@@ -94,7 +101,7 @@ const frameworkTest = testsThatNeed(
 for (const [name, framework] of Object.entries(FRAMEWORKS)) {
   frameworkTest(`${name}: an edited hook takes effect, and a page outlives both instances of the build`, async (t) => {
     t.timeout(1_200_000);
-    const app = await FrameworkApp.install(t, framework.example);
+    const app = await FrameworkApp.install(t, join('examples/frameworks', framework.example));
     for (const [file, text] of Object.entries(framework.files ?? {})) await writeFile(join(app.folder, file), text);
     const browser = await launch();
     t.teardown(() => browser.close());
@@ -184,42 +191,8 @@ async function deploy(t: ExecutionContext, app: FrameworkApp, framework: Framewo
   t.deepEqual(problems, []);
 }
 
-function siteAt(port: number): { readonly url: string } {
-  return { url: `http://127.0.0.1:${port}` };
-}
-
-/** Tries again after an error too, because a server may be starting. */
-async function eventually(what: string, attempt: () => Promise<unknown>): Promise<void> {
-  let cause: unknown;
-  for (const deadline = performance.now() + PATIENCE_MS; performance.now() < deadline; await pause(500)) {
-    try {
-      if ((await attempt()) !== false) return;
-    } catch (error) {
-      cause = error;
-    }
-  }
-  throw new Error(`waited in vain for ${what}`, { cause });
-}
-
-/** Publishes through the app's own route. */
-function announce(port: number, text: string): Promise<void> {
-  return eventually(`"${text}"`, async () => (await post(siteAt(port), '/news', { text })).body.channel === 'news');
-}
-
 async function historyAt(port: number): Promise<string> {
   return JSON.stringify((await call(siteAt(port), '/halod/v1/history/news', { headers: AS_ALICE })).body);
-}
-
-async function statesAt(port: number): Promise<string[]> {
-  const { body } = await call(siteAt(port), '/halod/v1/cluster', { headers: { authorization: `Bearer ${KEY}` } });
-  return (body.nodes as { state: string }[]).map(({ state }) => state);
-}
-
-function untilBothServe(port: number): Promise<void> {
-  return eventually('a cluster of two', async () => {
-    const alive = (await statesAt(port)).filter((state) => state === 'alive');
-    return alive.length === 2 && (await call(siteAt(port), '/halod/readyz')).status === 200;
-  });
 }
 
 /** Opens the page as Alice, and waits until it has subscribed over WebSocket. */
