@@ -38,7 +38,7 @@ const EXTENDED = [
   /^console\/demo/,
   /^sim\/(?:small-slices|month|presence|\w+\/sweep)/,
   /^(?:fairness|fuzz|replay)\/|\/scaler\.|^adapters\/socket-io-churn/,
-  /^surroundings\/(?:browsers|oldest|runtimes)/,
+  /^surroundings\/(?:browsers|frameworks|oldest|runtimes)/,
   /^connectors\/(?:kafka|postgres|redis)/,
   /^node\/entrances\/(?:sockets|protocols\/centrifugo)\/|^cli\/workers/,
   /^process\/(?:descriptors|full-node|membership)/,

@@ -1,0 +1,1 @@
+export default [{ path: 'news', file: 'news.js' }];
