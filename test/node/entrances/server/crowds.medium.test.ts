@@ -65,7 +65,7 @@ test.serial("a busy node lets the app's server empty its backlog, also of reques
   }
   await Promise.all(published);
   t.true(accepted.size >= 100);
-  t.true(flushes < 50, `${flushes} flushes`);
+  t.true(flushes < 20, `${flushes} flushes`);
 });
 
 testWithOpenssl('a node does not compute TLS handshakes for clients that have left', async (t) => {
