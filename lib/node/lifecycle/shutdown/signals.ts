@@ -1,8 +1,9 @@
 /**
- * Shuts down the nodes of this process on SIGTERM and SIGINT. The app's own handlers run as usual, and decide when the
- * process ends, except that `process.exit` is postponed until the nodes have stopped. Without any, the process ends then.
+ * Shuts down the nodes of this process on SIGTERM and SIGINT. The app's own handlers run after that, because most of them close the
+ * server or exit, which would end the handover. They decide when the process ends. Without any, it ends with the nodes.
  */
-import { syncBuiltinESMExports } from 'node:module';
+import { constants } from 'node:os';
+import { canHoldListeners, HeldListeners } from './held-listeners.js';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as `npm run`, which forwards it. */
@@ -24,84 +25,81 @@ export function watchSignals(target: SignalTarget): () => void {
   return marked[SHARED].add(target);
 }
 
-interface Shutdown {
-  readonly beganAt: number;
-  /** The real `process.exit`. */
-  readonly exit: typeof process.exit;
-  /** The app has sent SIGINT to its own process, as NestJS does after its clean-up. That is not a second Ctrl-C. */
-  expectsOwnSignal: boolean;
-  /** Set once it is known that the process is to end. The first failure code that the app gives is kept. */
-  ending: { readonly code?: Parameters<typeof process.exit>[0] } | null;
-}
-
 class ProcessSignals {
   readonly #targets = new Set<SignalTarget>();
-  #shutdown: Shutdown | null = null;
+  /** Null while this object does not listen, and empty if the runtime cannot hold listeners. */
+  #held: HeldListeners[] | null = null;
+  /** Null unless a shutdown is under way. */
+  #beganAt: number | null = null;
+  /** Whether the latest signal has reached a handler of the app, because that could not be held. */
+  #hasHandlerRun = false;
 
   add(target: SignalTarget): () => void {
-    // this listener comes first, because one of the app may call `process.exit` at once
-    if (this.#isIdle) for (const signal of SIGNALS) process.prependListener(signal, this.#onSignal);
     this.#targets.add(target);
+    this.#listen();
     return () => {
       this.#targets.delete(target);
-      this.#stopListeningIfIdle();
+      if (this.#targets.size === 0 && this.#beganAt === null) this.#stopListening();
     };
   }
 
-  get #isIdle(): boolean {
-    return this.#targets.size === 0 && this.#shutdown === null;
+  #listen(): void {
+    if (this.#held !== null) return;
+    for (const signal of SIGNALS) process.prependListener(signal, this.#onSignal);
+    const signals = canHoldListeners() ? SIGNALS : [];
+    // the placeholders begin the shutdown too, or they would swallow the signal after the app's `removeAllListeners`
+    this.#held = signals.map((signal) => new HeldListeners(signal, this.#onSignal, this.#begin));
   }
 
-  #stopListeningIfIdle(): void {
-    if (this.#isIdle) for (const signal of SIGNALS) process.off(signal, this.#onSignal);
+  #stopListening(): void {
+    for (const listeners of this.#held ?? []) listeners.release();
+    for (const signal of SIGNALS) process.off(signal, this.#onSignal);
+    this.#held = null;
   }
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
-    const isFirst = this.#shutdown === null;
-    this.#shutdown ??= { beganAt: performance.now(), exit: process.exit, expectsOwnSignal: false, ending: null };
-    const shutdown = this.#shutdown;
-    const isKeystroke = signal === 'SIGINT' && !shutdown.expectsOwnSignal;
-    shutdown.expectsOwnSignal = false;
-    if (isKeystroke && performance.now() - shutdown.beganAt > SAME_KEYSTROKE_MS) shutdown.exit(EXIT_BY_SIGINT);
+    if (signal === 'SIGINT' && this.#beganAt !== null && performance.now() - this.#beganAt > SAME_KEYSTROKE_MS) {
+      process.off('exit', warnOfEarlyExit);
+      process.exit(EXIT_BY_SIGINT);
+    }
     // checked for later signals too, because some frameworks exit by removing their handler and raising the signal again
-    if (!hasAppHandler(signal)) shutdown.ending ??= {};
-    if (isFirst) void this.#run(shutdown);
+    this.#hasHandlerRun = this.#held?.length === 0 && this.#hasHandler(signal);
+    this.#begin(signal);
   };
 
-  async #run(shutdown: Shutdown): Promise<void> {
-    const postponeExit = (code?: number): void => {
-      // a library may have kept this function
-      if (this.#shutdown !== shutdown) shutdown.exit(code);
-      if (!shutdown.ending?.code) shutdown.ending = { code };
-    };
-    const { kill } = process;
-    const noteOwnSignal: typeof kill = (pid, signal) => {
-      shutdown.expectsOwnSignal ||= pid === process.pid && signal === 'SIGINT';
-      return kill.call(process, pid, signal);
-    };
-    replaceInProcess({ exit: postponeExit as typeof process.exit, kill: noteOwnSignal });
+  readonly #begin = (signal: NodeJS.Signals): void => {
+    if (this.#beganAt !== null) return;
+    this.#beganAt = performance.now();
+    void this.#run(signal);
+  };
+
+  #hasHandler(signal: NodeJS.Signals): boolean {
+    return process.listeners(signal).some((listener) => listener !== this.#onSignal);
+  }
+
+  async #run(signal: NodeJS.Signals): Promise<void> {
     const targets = [...this.#targets];
+    process.on('exit', warnOfEarlyExit);
     await Promise.allSettled(targets.map((target) => target.shutDown()));
-    if (shutdown.ending !== null) await Promise.allSettled(targets.map((target) => target.beforeExit()));
-    replaceInProcess({ exit: shutdown.exit, kill });
-    this.#shutdown = null;
-    this.#stopListeningIfIdle();
-    // raising the signal again would not do, because the kernel ignores it for process 1 of a container
-    if (shutdown.ending !== null) process.exit(shutdown.ending.code ?? process.exitCode);
+    process.off('exit', warnOfEarlyExit);
+    if (!this.#hasHandlerRun && !this.#hasHandler(signal)) {
+      await Promise.allSettled(targets.map((target) => target.beforeExit()));
+      // raising the signal again would not do, because the kernel ignores it for process 1 of a container
+      process.exit();
+    }
+    // in a callback, an error of a handler is an uncaught exception, as it would be without a node
+    setImmediate(() => {
+      this.#beganAt = null;
+      this.#stopListening();
+      if (!this.#hasHandlerRun) (process as NodeJS.EventEmitter).emit(signal, signal, constants.signals[signal]);
+      if (this.#targets.size > 0) this.#listen();
+    });
   }
 }
 
-function replaceInProcess(functions: Pick<typeof process, 'exit' | 'kill'>): void {
-  Object.assign(process, functions);
-  syncBuiltinESMExports();
-}
-
-/** The listeners of the widely used package signal-exit (versions 3 and 4) do not count, because they yield to any other. */
-function hasAppHandler(signal: NodeJS.Signals): boolean {
-  const emitters: ({ readonly count?: number } | undefined)[] = [
-    Reflect.get(process, '__signal_exit_emitter__'),
-    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
-  ];
-  const passive = emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0);
-  return process.listenerCount(signal) > 1 + passive;
+/** It writes to stderr itself, because `process.emitWarning` waits for a next tick, which never comes. */
+function warnOfEarlyExit(): void {
+  console.error(
+    'halod: the process exited before `handleSignals` had shut its node down, so messages may be lost; await node.close() before process.exit()',
+  );
 }

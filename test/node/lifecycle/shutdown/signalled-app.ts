@@ -1,7 +1,6 @@
 /** An app with `handleSignals`. Its arguments are the name of its own signal handler, and further options as JSON. */
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { setTimeout as pause } from 'node:timers/promises';
 import { createNode } from '../../../../lib/node/create-node.js';
 
 const [handler, options] = process.argv.slice(2) as [string, string];
@@ -15,7 +14,10 @@ const server = createServer(async (request, response) => {
 }).listen(0, '127.0.0.1');
 
 const HANDLERS: Readonly<Record<string, () => unknown>> = {
-  'exits at once': () => process.exit(7),
+  'exits at once': () => {
+    process.exit(7);
+    console.error('after the exit');
+  },
   'closes the server': () => server.close(() => process.exit(7)),
   'cleans up after the node': () => node.close().then(() => setTimeout(() => process.exit(7), 100)),
   'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
@@ -24,12 +26,13 @@ const HANDLERS: Readonly<Record<string, () => unknown>> = {
 const timer = setInterval(() => undefined, 60_000);
 if (handler in HANDLERS) process.once('SIGTERM', HANDLERS[handler]!);
 if (handler === 'raises SIGINT after a clean-up')
-  process.once('SIGINT', async () => {
-    await pause(400);
-    process.kill(process.pid, 'SIGINT');
-    await pause(100);
-    console.error('raised');
-  });
+  process.once('SIGINT', () => setTimeout(() => process.kill(process.pid, 'SIGINT'), 400));
+const removed = (): void => console.error('the removed handler');
+process.on('SIGTERM', removed);
 
 const node = await createNode({ server, handleSignals: true, ...JSON.parse(options) });
+process.off('SIGTERM', removed);
+if (handler === 'comes after the node') process.prependListener('SIGTERM', () => process.exit(7));
+if (handler === 'replaces all others') process.removeAllListeners('SIGTERM').on('SIGTERM', () => process.exit(7));
+process.stdin.on('data', () => process.exit(7)).unref();
 console.log(node.url);

@@ -42,7 +42,9 @@ for (const [handler, code] of [
   ['exits at once', 7],
   ['closes the server', 7],
   ['cleans up after the node', 7],
-  ['raises the signal again', 0],
+  ['comes after the node', 7],
+  ['replaces all others', 7],
+  ['raises the signal again', null],
   ['only stops its timer', 0],
 ] as const) {
   test(`if the app's handler ${handler}, a request finishes during the handover, and the process ends`, async (t) => {
@@ -55,7 +57,7 @@ for (const [handler, code] of [
     t.is(await app.exitCode(), code, app.stderr());
     t.false(hasMember(peer, 'failed'));
     t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
-    t.notRegex(app.stderr(), /last copy/);
+    t.notRegex(app.stderr(), /last copy|after the exit|removed handler|handleSignals/);
   });
 }
 
@@ -85,13 +87,22 @@ test('a second Ctrl-C ends the process', async (t) => {
   t.true(app.child.exitCode === 130 || app.child.signalCode === 'SIGINT');
 });
 
-test('a SIGINT that the app raises after its clean-up is not taken for a second Ctrl-C', async (t) => {
+test('a SIGINT that the app raises after its clean-up ends the process as it would without a node', async (t) => {
   const app = await startApp(t, 'raises SIGINT after a clean-up');
-  const finish = await beginRequest(app.url);
   app.child.kill('SIGINT');
-  await until(() => app.stderr().includes('raised'), 'the second signal');
-  t.is(await finish(), 'stored');
-  t.is(await app.exitCode(), 0);
+  await app.exitCode();
+  t.is(app.child.signalCode, 'SIGINT');
+});
+
+test('an exit during the shutdown takes effect at once, with a warning that names the option', async (t) => {
+  const app = await startApp(t);
+  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+  await beginRequest(app.url);
+  app.child.kill('SIGTERM');
+  await until(() => hasMember(peer, 'draining'), 'the handover');
+  app.child.stdin.write('exit');
+  t.is(await app.exitCode(), 7);
+  t.regex(app.stderr(), /exited before `handleSignals`/);
 });
 
 test('a node whose only peer has just left waits for a successor', async (t) => {
