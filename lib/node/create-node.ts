@@ -16,10 +16,10 @@ import {
   checkSeeds,
   DEFAULT_PATH,
   type Embedding,
+  hasTls,
   seedUrl,
   sharesPort,
 } from './entrances/server/embedding.js';
-import { hasTls } from './entrances/server/intercept.js';
 import { listensSoon } from './entrances/server/server-mount.js';
 import { coreOptions } from './lifecycle/core-options.js';
 import { type ShutDown, shutDownOnSignals } from './lifecycle/shutdown/handle-signals.js';

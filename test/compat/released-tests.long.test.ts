@@ -43,6 +43,8 @@ const FILES: Readonly<Record<string, string>> = {
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   'an outage in authenticate is a refusal with a warning':
     'An outage says nothing about the user, so the client now tries again instead of closing with `unauthorized`.',
+  'the connections of the node do not look idle to the shutdown of Nuxt':
+    'The shutdown of Nuxt now begins only after the handover, so the node no longer sets its private flag.',
 };
 
 /** Makes `FILES` the quick tests of the release, whose runner then saves time by loading them in batches. */

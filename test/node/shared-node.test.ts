@@ -163,16 +163,6 @@ test.serial('a failing async check of zod refuses the message, and leaves no unh
   t.is((await post(app, '/v1/publish', { channel: 'news', data: '' })).body.error.code, 'refused');
 });
 
-test.serial('the connections of the node do not look idle to the shutdown of Nuxt', async (t) => {
-  const app = await listen(t);
-  const sockets: object[] = [];
-  app.server.on('connection', (socket) => sockets.push(Object.assign(socket, { _isIdle: true })));
-  await (await share(t)).history('news');
-  await new TestSocket(t, `${app.url}/v1/ws`).opened();
-  await call(app, '/livez');
-  t.like(sockets, [{ _isIdle: false }, { _isIdle: true }]);
-});
-
 test.serial('a call with a wrong option leaves the path free for the corrected one', async (t) => {
   const app = await listen(t);
   for (const wrong of [{ history: -1 }, { port: 0 }, { server: app.server }, { path: 'halod' }])

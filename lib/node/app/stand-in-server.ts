@@ -2,12 +2,13 @@
  * The `server` of a shared node. It has no port, but stands for the real servers of the process and repeats their
  * requests. So the node can exist before the framework listens, and outlives a server that the framework replaces.
  */
-import { type IncomingMessage, Server, type ServerResponse } from 'node:http';
+import { EventEmitter } from 'node:events';
+import { type IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { NodeOptions } from '../../config/options.js';
 import { endWithTimeout } from '../entrances/http/respond.js';
-import type { AppServer } from '../entrances/server/embedding.js';
-import { hasTls, intercept, isBelow, type ServerEvent } from '../entrances/server/intercept.js';
+import { type AppServer, hasTls } from '../entrances/server/embedding.js';
+import { intercept, isBelow } from '../entrances/server/intercept.js';
 import { hasNode } from '../entrances/server/server-mount.js';
 import { listeningServers, pendingResponses, watchServers } from './find-servers.js';
 
@@ -61,6 +62,11 @@ export class StandInServer extends Server {
     for (const remove of this.#servers.values()) remove();
   }
 
+  /** Bypasses the method of `http.Server`, which tracers replace. They would count each request of the app again. */
+  override emit(event: string, ...args: unknown[]): boolean {
+    return EventEmitter.prototype.emit.call(this, event, ...args);
+  }
+
   override address(): AddressInfo | null {
     return this.#address;
   }
@@ -76,20 +82,19 @@ export class StandInServer extends Server {
   }
 
   #add(server: AppServer): void {
-    const stopIntercepting = intercept(server, this.#path, (...args) => {
-      markBusy(...args);
-      Reflect.apply(this.emit, this, args);
-    });
-    // a shutdown waits for the app's own requests
-    const onAppRequest = (request: IncomingMessage, response: ServerResponse): void => {
-      if (!isBelow(this.#path, request)) this.emit('request', request, response);
-    };
+    const stopIntercepting = intercept(
+      server,
+      this.#path,
+      (...args) => Reflect.apply(this.emit, this, args),
+      // a shutdown waits for the app's own requests
+      (request, response) => this.emit('request', request, response),
+    );
     const remove = (): void => {
       stopIntercepting();
-      server.off('request', onAppRequest).off('close', remove);
+      server.off('close', remove);
       this.#servers.delete(server);
     };
-    server.prependListener('request', onAppRequest).on('close', remove);
+    server.on('close', remove);
     this.#servers.set(server, remove);
     for (const { req } of pendingResponses(server)) if (isBelow(this.#path, req)) askToRepeat(req);
   }
@@ -102,16 +107,6 @@ function addressOf(server: AppServer): AddressInfo | null {
 
 function isOnAppPort(server: AppServer): boolean {
   return addressOf(server)?.port === Number(process.env['PORT']);
-}
-
-/**
- * At a signal, Nuxt and the package http-graceful-shutdown destroy the connections on which they have seen no open request.
- * Those would include the links over which the node hands over its data.
- */
-function markBusy(...[event, { socket }, response]: ServerEvent): void {
-  if (!('_isIdle' in socket)) return;
-  socket._isIdle = false;
-  if (event === 'request') response.once('finish', () => (socket._isIdle = true));
 }
 
 /**

@@ -24,6 +24,10 @@ export interface Embedding extends AppCallbacks {
 
 export const DEFAULT_PATH = '/halod';
 
+export function hasTls(server: AppServer): boolean {
+  return 'setSecureContext' in server;
+}
+
 /** Whether other processes may listen on the port of the app's server too: the workers of `node:cluster`, which PM2 uses. */
 export function sharesPort({ server }: Embedding): boolean {
   return server !== undefined && cluster.isWorker;

@@ -13,6 +13,7 @@ import { endWithTimeout, rawError } from '../http/respond.js';
 import { acceptBacklog } from './accept-backlog.js';
 import { HttpEndpoint } from './endpoint.js';
 import { FastPath } from './fast-path.js';
+import { asksForWebSocket, decideUpgrades } from './upgrades.js';
 
 export interface RequestTimeouts {
   readonly headersMs: number;
@@ -80,6 +81,7 @@ export class HttpListener {
       else this.#waitingForClose.push(() => this.endpoint.onRequest(request, response));
     });
     this.#httpServer.on('upgrade', (request, socket, head) => this.endpoint.onUpgrade(request, socket, head));
+    decideUpgrades(this.#httpServer, asksForWebSocket);
   }
 
   /** Resolves with the listener's URL. Rejects if the port is taken. */

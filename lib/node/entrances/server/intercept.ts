@@ -1,66 +1,78 @@
 /**
  * Takes the requests and upgrades for one path from an app's server. The app's listeners must not see them, because many
- * refuse unknown paths, and some are added later. So the server's events are intercepted before any listener gets them.
+ * refuse unknown paths, and some are added later. No public API hides an event from listeners, so this wraps the server's `emit`.
  */
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { AppServer } from './embedding.js';
+import { asksForWebSocket, decideUpgrades } from './upgrades.js';
 
 /** An event of a server, with its arguments. */
 export type ServerEvent =
   | [event: 'request', request: IncomingMessage, response: ServerResponse]
   | [event: 'upgrade', request: IncomingMessage, socket: Duplex, head: Buffer];
 
-/** Marks a listener that is not the app's. The symbol is global, because a bundler may load this module twice. */
-const PLACEHOLDER = Symbol.for('halod.placeholder');
+/** For a request with an `Expect` header, a server emits one of these instead of `request` if the app listens to it. */
+type ExpectEvent = [event: 'checkContinue' | 'checkExpectation', request: IncomingMessage, response: ServerResponse];
 
-export function hasTls(server: AppServer): boolean {
-  return 'setSecureContext' in server;
-}
+const EVENTS: ReadonlySet<unknown> = new Set(['request', 'upgrade', 'checkContinue', 'checkExpectation']);
 
 export function isBelow(path: string, { url = '/' }: IncomingMessage): boolean {
   return url.startsWith(path) && /^(?:[/?]|$)/.test(url.slice(path.length));
 }
 
-/** Returns a function that ends the interception. */
-export function intercept(server: AppServer, path: string, handle: (...args: ServerEvent) => void): () => void {
-  const { emit } = server;
-  let hasEnded = false;
-  function emitUnlessOwn(this: AppServer, ...args: ServerEvent): boolean {
-    const [event, request] = args;
-    if (!hasEnded && (event === 'request' || event === 'upgrade') && isBelow(path, request)) {
-      handle(...args);
-      return true;
+/** `onAppRequest` sees the other requests before the app does. Returns a function that ends the interception. */
+export function intercept(
+  server: AppServer,
+  path: string,
+  handle: (...args: ServerEvent) => void,
+  onAppRequest?: RequestListener,
+): () => void {
+  // Node only emits `upgrade` if there is a listener. A permanent one would turn the app's own requests into upgrades too.
+  const placeholder = (): void => undefined;
+  const stopDeciding = decideUpgrades(server, (request) => {
+    server.off('upgrade', placeholder);
+    if (!isBelow(path, request)) return undefined;
+    if (!asksForWebSocket(request)) return false;
+    server.on('upgrade', placeholder);
+    return true;
+  });
+  const stopTaking = takeEvents(server, (args) => {
+    if (!isBelow(path, args[1])) {
+      if (args[0] === 'request') onAppRequest?.(args[1], args[2]);
+      return false;
     }
-    return Reflect.apply(emit, this, args);
-  }
-  // Node only emits `upgrade` if there is a listener
-  const onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
-    const listeners = server.listeners('upgrade');
-    if (listeners[0] === onUpgrade && listeners.every((listener) => PLACEHOLDER in listener))
-      passOnAsRequest(server, request, socket, head);
-  };
-  server.emit = emitUnlessOwn as typeof emit;
-  server.prependListener('upgrade', Object.assign(onUpgrade, { [PLACEHOLDER]: true }));
+    if (args[0] === 'upgrade') server.off('upgrade', placeholder);
+    if (args[0] === 'request' || args[0] === 'upgrade') handle(...args);
+    else if (args[0] === 'checkExpectation') args[2].writeHead(417).end();
+    else {
+      args[2].writeContinue();
+      handle('request', args[1], args[2]);
+    }
+    return true;
+  });
   return () => {
-    hasEnded = true;
-    server.off('upgrade', onUpgrade);
-    // if another library has wrapped `emit` since, this wrapper has to stay, and passes every event on
-    if (server.emit === emitUnlessOwn) server.emit = emit;
+    stopDeciding();
+    stopTaking();
+    server.off('upgrade', placeholder);
   };
 }
 
-/**
- * If the app has no upgrade listener, it gets the upgrade as a plain request, as it would without the node. Java and curl offer
- * HTTP/2 with such upgrades.
- */
-function passOnAsRequest(server: AppServer, request: IncomingMessage, socket: Duplex, head: Buffer): void {
-  const lines = [`${request.method} ${request.url} HTTP/${request.httpVersion}`];
-  for (let i = 0; i < request.rawHeaders.length; i += 2) {
-    const name = request.rawHeaders[i]!;
-    if (name.toLowerCase() !== 'upgrade') lines.push(`${name}: ${request.rawHeaders[i + 1]}`);
+/** The server's listeners get one of `EVENTS` only if `take` returns false. Returns a function that undoes this. */
+function takeEvents(server: AppServer, take: (args: ServerEvent | ExpectEvent) => boolean): () => void {
+  const ownEmit = Object.hasOwn(server, 'emit') ? server.emit : undefined;
+  let hasEnded = false;
+  function emit(this: AppServer, ...args: ServerEvent | ExpectEvent): boolean {
+    if (!hasEnded && EVENTS.has(args[0]) && take(args)) return true;
+    // the inherited method is looked up each time, because a tracer may replace it later
+    return Reflect.apply(ownEmit ?? (Object.getPrototypeOf(server) as AppServer).emit, this, args);
   }
-  // Node parses the request again, now without its Upgrade header
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
-  server.emit(hasTls(server) ? 'secureConnection' : 'connection', socket);
+  server.emit = emit as AppServer['emit'];
+  return () => {
+    hasEnded = true;
+    // if another library has wrapped `emit` since, this wrapper has to stay, and passes every event on
+    if (server.emit !== emit) return;
+    if (ownEmit === undefined) Reflect.deleteProperty(server, 'emit');
+    else server.emit = ownEmit;
+  };
 }

@@ -11,10 +11,10 @@ import { connectionLimits, descriptorLimit } from '../../process/net/descriptors
 import { listenUrl } from '../../process/net/listen-url.js';
 import type { Stats } from '../../process/stats.js';
 import { destroy, endWithTimeout, rawError, sendError } from '../http/respond.js';
-import type { AppServer } from './embedding.js';
+import { type AppServer, hasTls } from './embedding.js';
 import { HttpEndpoint } from './endpoint.js';
 import { bridgeHttp2 } from './http2-bridge.js';
-import { hasTls, intercept, type ServerEvent } from './intercept.js';
+import { intercept, type ServerEvent } from './intercept.js';
 
 /** How long `listen` may take to look up a host name, or to get its socket from the primary process of `node:cluster`. */
 const LISTEN_WAIT_MS = 10_000;
