@@ -1,5 +1,5 @@
 /** The node's own HTTP server. It closes connections that are idle, or that send a request too slowly. */
-import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { createServer, type Server } from 'node:http';
 import { type AddressInfo, createServer as createNetServer, type Server as NetServer, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { HalodError } from '../../../base/errors.js';
@@ -75,7 +75,10 @@ export class HttpListener {
       hasQueued: () => this.#tls !== null,
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
-    this.#httpServer.on('clientError', onClientError);
+    this.#httpServer.on('clientError', (error, socket) => {
+      const isAnswerPending = this.#waitingForClose !== null || this.endpoint.lastAnswers.owesAnswer(socket as Socket);
+      onClientError(error, socket, isAnswerPending);
+    });
     this.#httpServer.on('request', (request, response) => {
       if (this.#waitingForClose === null) this.endpoint.onRequest(request, response);
       else this.#waitingForClose.push(() => this.endpoint.onRequest(request, response));
@@ -169,15 +172,9 @@ function avoidHiddenClasses(): void {
   for (let shape = 0; shape < 24; shape++) new Socket({ [`shape${shape}`]: true });
 }
 
-/** `_httpMessage` is the response that the connection is sending. It is internal to Node, whose own error handler uses it too. */
-interface HttpSocket extends Duplex {
-  readonly _httpMessage?: { readonly req?: IncomingMessage };
-}
-
 /** Answers an invalid request, a header that is too large, or a request that takes too long. */
-function onClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
+function onClientError(error: NodeJS.ErrnoException, socket: Duplex, isAnswerPending: boolean): void {
   // the client would take the error for the answer to an earlier request that is still being handled
-  const isAnswerPending = (socket as HttpSocket)._httpMessage?.req?.complete === true;
   if (error.code === 'ECONNRESET' || !socket.writable || isAnswerPending) return void socket.destroy();
   endWithTimeout(socket, rawError(refusalOf(error)));
 }

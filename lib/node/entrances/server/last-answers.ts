@@ -58,6 +58,13 @@ export class LastAnswers {
     return unanswered;
   }
 
+  /** Whether the connection has a complete request whose answer is not completely sent. */
+  owesAnswer(socket: Socket): boolean {
+    return [...(this.#unanswered.get(socket) ?? [])].some(
+      (response) => response.socket !== null && response.req.complete,
+    );
+  }
+
   /** From now on the last answer closes its connection, so that HTTP clients move to other nodes without an error. */
   closeAfterAnswers(): void {
     this.#closesAfterAnswers = true;
