@@ -23,9 +23,9 @@ export class Departures {
     };
   }
 
-  /** Defers the socket's events `end` and `close` to a slice. */
+  /** Defers the socket's events `end` and `close` to a slice, unless another library has replaced its `emit`. */
   watch(socket: Socket): void {
-    socket.emit = this.#deferringEmit;
+    if (!Object.hasOwn(socket, 'emit')) socket.emit = this.#deferringEmit;
   }
 
   /** Runs a step after all earlier ones: at the end of this turn, unless many are waiting. */

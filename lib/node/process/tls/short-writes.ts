@@ -10,9 +10,13 @@ export const PIECE_BYTES = 16_000;
 type Done = (error?: Error | null) => void;
 type Chunks = { chunk: Buffer | string; encoding: BufferEncoding }[];
 
-/** Does nothing unless the stream is a TLS socket. The socket's `writableLength` and events stay as they are. */
+/**
+ * Does nothing unless the stream is a TLS socket that writes with the methods of `net.Socket`. The socket's `writableLength` and
+ * events stay as they are.
+ */
 export function keepTlsWritesShort(stream: object): void {
   if (!(stream instanceof Socket && 'encrypted' in stream)) return;
+  if (stream._write !== Socket.prototype._write || stream._writev !== Socket.prototype._writev) return;
   stream._write = write;
   stream._writev = writeMany;
 }
