@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: [/, /.ci, /docs/site, /test/surroundings/logins, /test/surroundings/runtimes]
+    directories: [/, /.ci, /docs/site, /test/surroundings/guest, /test/surroundings/logins, /test/surroundings/runtimes]
     schedule:
       interval: weekly
     cooldown:
