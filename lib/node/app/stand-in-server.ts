@@ -10,10 +10,12 @@ import { endWithTimeout } from '../entrances/http/respond.js';
 import { type AppServer, hasTls } from '../entrances/server/embedding.js';
 import { intercept, isBelow } from '../entrances/server/intercept.js';
 import { hasNode } from '../entrances/server/server-mount.js';
-import { listeningServers, pendingResponses, watchServers } from './find-servers.js';
+import { listeningServers, mayHideServers, pendingResponses, probe, watchServers } from './find-servers.js';
 
 /** For a lone node on a Unix socket, as under `nuxt dev`. It needs a URL, although no other node will use that. */
 const NO_ADDRESS: AddressInfo = { address: '127.0.0.1', family: 'IPv4', port: 0 };
+/** After this time, a node that may have missed its server says so. */
+const HIDDEN_SERVER_WARNING_MS = 3_000;
 
 export class StandInServer extends Server {
   readonly #path: string;
@@ -22,6 +24,7 @@ export class StandInServer extends Server {
   readonly #servers = new Map<AppServer, () => void>();
   #address: AddressInfo | null = null;
   #stopWatching: (() => void) | undefined;
+  #isReleased = false;
 
   /** With `port`, servers on other ports are left alone. */
   constructor(path: string, port: number | undefined) {
@@ -53,11 +56,25 @@ export class StandInServer extends Server {
       this.#stopWatching = watchServers(onServer);
       const servers = listeningServers();
       for (const server of [...servers.filter(isOnAppPort), ...servers]) onServer(server);
+      if (!this.listening && mayHideServers()) this.#searchHiddenServer(warn);
     });
+  }
+
+  #searchHiddenServer(warn: (text: string) => void): void {
+    const isWaiting = (): boolean => !this.listening && !this.#isReleased;
+    const port = this.#port ?? Number(process.env['PORT']);
+    const knowsPort = Number.isInteger(port) && port > 0 && port < 2 ** 16;
+    if (knowsPort) void probe(port, isWaiting);
+    const advice = knowsPort
+      ? `to start it at once, let the server accept connections at localhost:${port}`
+      : 'to start it at once, set PORT or give sharedNode `port`';
+    const text = `sharedNode has found no server yet; if yours already listens, the node starts with its first request; ${advice}`;
+    setTimeout(() => isWaiting() && warn(text), HIDDEN_SERVER_WARNING_MS).unref();
   }
 
   /** Gives the path back to the app. */
   release(): void {
+    this.#isReleased = true;
     this.#stopWatching?.();
     for (const remove of this.#servers.values()) remove();
   }
