@@ -1,8 +1,8 @@
 /**
- * Keeps the app's listeners for a signal from running, by putting a placeholder in the place of each. Like the wrapper of `once`, a
+ * Keeps the present listeners for a signal from running, by putting a placeholder in the place of each. Like the wrapper of `once`, a
  * placeholder names its listener in the property `listener`, so `process.off` and `process.listeners` work as before.
  */
-type Listener = ((signal: NodeJS.Signals) => void) & { readonly listener?: unknown };
+export type Listener = ((signal: NodeJS.Signals, number?: number) => void) & { readonly listener?: unknown };
 
 /** False in Bun, whose `process` ignores the property `listener`. */
 export function canHoldListeners(): boolean {
@@ -16,54 +16,25 @@ export function canHoldListeners(): boolean {
   return wasRemoved;
 }
 
-export class HeldListeners {
-  readonly #signal: NodeJS.Signals;
-  readonly #own: Listener;
-  readonly #onHeld: Listener;
-  /** By placeholder. */
-  readonly #held = new WeakMap<Listener, Listener>();
-  #isReleased = false;
-
-  /** Holds all present and future listeners except `own`. Each placeholder calls `onHeld`. */
-  constructor(signal: NodeJS.Signals, own: Listener, onHeld: Listener) {
-    this.#signal = signal;
-    this.#own = own;
-    this.#onHeld = onHeld;
-    this.#holdAll();
-    process.on('newListener', this.#onNewListener);
-  }
-
-  release(): void {
-    this.#isReleased = true;
-    process.off('newListener', this.#onNewListener);
-    this.#replaceEach((listener) => this.#held.get(listener) ?? listener);
-  }
-
-  /** The event comes before the listener is added. No signal is delivered before the microtask. */
-  readonly #onNewListener = (event: string | symbol): void => {
-    if (event === this.#signal) queueMicrotask(() => this.#holdAll());
-  };
-
-  #holdAll(): void {
-    if (this.#isReleased || this.#listeners.every((listener) => this.#held.has(listener))) return;
-    this.#replaceEach((listener) => (this.#held.has(listener) ? listener : this.#placeholderFor(listener)));
-  }
-
-  #placeholderFor(listener: Listener): Listener {
-    const placeholder = Object.assign(() => this.#onHeld(this.#signal), { listener: listener.listener ?? listener });
-    this.#held.set(placeholder, listener);
-    return placeholder;
-  }
-
-  get #listeners(): Listener[] {
-    return (process.rawListeners(this.#signal) as Listener[]).filter((listener) => listener !== this.#own);
-  }
-
+/** Returns a function that puts the listeners back, and returns those that the app has not removed since. */
+export function holdListeners(signal: NodeJS.Signals, own: Listener): () => Listener[] {
+  const others = (): Listener[] => (process.rawListeners(signal) as Listener[]).filter((listener) => listener !== own);
   /** Keeps the order. The listener `own` stays meanwhile, because a signal would end a process that has none. */
-  #replaceEach(replace: (listener: Listener) => Listener): void {
-    const listeners = this.#listeners;
+  const replaceEach = (replace: (listener: Listener) => Listener): void => {
+    const listeners = others();
     // from the end, because `off` removes the last match, which could be a placeholder of the same function
-    for (const listener of [...listeners].reverse()) process.off(this.#signal, listener);
-    for (const listener of listeners) process.on(this.#signal, replace(listener));
-  }
+    for (const listener of [...listeners].reverse()) process.off(signal, listener);
+    for (const listener of listeners) process.on(signal, replace(listener));
+  };
+  const byPlaceholder = new Map<Listener, Listener>();
+  replaceEach((listener) => {
+    const placeholder = Object.assign(() => undefined, { listener: listener.listener ?? listener });
+    byPlaceholder.set(placeholder, listener);
+    return placeholder;
+  });
+  return () => {
+    const held = others().flatMap((listener) => byPlaceholder.get(listener) ?? []);
+    replaceEach((listener) => byPlaceholder.get(listener) ?? listener);
+    return held;
+  };
 }

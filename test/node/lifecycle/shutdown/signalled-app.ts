@@ -32,7 +32,14 @@ process.on('SIGTERM', removed);
 
 const node = await createNode({ server, handleSignals: true, ...JSON.parse(options) });
 process.off('SIGTERM', removed);
-if (handler === 'comes after the node') process.prependListener('SIGTERM', () => process.exit(7));
-if (handler === 'replaces all others') process.removeAllListeners('SIGTERM').on('SIGTERM', () => process.exit(7));
-process.stdin.on('data', () => process.exit(7)).unref();
+if (handler === 'is younger than the node, and uses it') {
+  process.on('SIGTERM', async () => {
+    await node.publish('farewells', 'bye');
+    await node.close();
+    process.exit(7);
+  });
+}
+if (handler === 'is younger than the node, and exits at once') process.on('SIGTERM', HANDLERS['exits at once']!);
+if (handler === 'is younger than the node, and raises the signal again')
+  process.once('SIGTERM', HANDLERS['raises the signal again']!);
 console.log(node.url);

@@ -42,8 +42,8 @@ for (const [handler, code] of [
   ['exits at once', 7],
   ['closes the server', 7],
   ['cleans up after the node', 7],
-  ['comes after the node', 7],
-  ['replaces all others', 7],
+  ['is younger than the node, and uses it', 7],
+  ['is younger than the node, and raises the signal again', 0],
   ['raises the signal again', null],
   ['only stops its timer', 0],
 ] as const) {
@@ -57,6 +57,7 @@ for (const [handler, code] of [
     t.is(await app.exitCode(), code, app.stderr());
     t.false(hasMember(peer, 'failed'));
     t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
+    t.is((await peer.history('farewells')).messages.length, handler.endsWith('uses it') ? 1 : 0);
     t.notRegex(app.stderr(), /last copy|after the exit|removed handler|handleSignals/);
   });
 }
@@ -95,14 +96,11 @@ test('a SIGINT that the app raises after its clean-up ends the process as it wou
 });
 
 test('an exit during the shutdown takes effect at once, with a warning that names the option', async (t) => {
-  const app = await startApp(t);
-  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
-  await beginRequest(app.url);
+  const app = await startApp(t, 'is younger than the node, and exits at once');
   app.child.kill('SIGTERM');
-  await until(() => hasMember(peer, 'draining'), 'the handover');
-  app.child.stdin.write('exit');
   t.is(await app.exitCode(), 7);
   t.regex(app.stderr(), /exited before `handleSignals`/);
+  t.notRegex(app.stderr(), /after the exit/);
 });
 
 test('a node whose only peer has just left waits for a successor', async (t) => {
