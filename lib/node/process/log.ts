@@ -6,6 +6,7 @@
 
 import createDebug from 'debug';
 import { escapeControls } from '../../base/control-characters.js';
+import { matches } from '../../wire/wildcards.js';
 
 export type Log = (topic: string, text: string) => void;
 
@@ -13,10 +14,7 @@ const LINES_PER_SECOND = 50;
 /** Topics that go to `onAlarm` whatever `HALOD_LOG` says, and the prefix of their lines. */
 const ALARM_PREFIXES: Readonly<Record<string, string>> = { alarm: 'ALARM: ', error: 'internal error: ' };
 
-if (process.env['HALOD_LOG']) {
-  const topics = process.env['HALOD_LOG'].split(',').map((topic) => `halod:${topic.trim()}`);
-  createDebug.enable([process.env['DEBUG'], ...topics].filter(Boolean).join(','));
-}
+const CHOSEN_TOPICS = (process.env['HALOD_LOG'] ?? '').split(',').map((pattern) => pattern.trim());
 
 /** `onAlarm` gets alarms and internal errors. It must not call the core, which may be the one that logs. */
 export function createLog(nodeId: string, onAlarm: (text: string) => void): Log {
@@ -26,6 +24,8 @@ export function createLog(nodeId: string, onAlarm: (text: string) => void): Log 
     let current = topics.get(topic);
     if (!current) {
       const debug = createDebug(`halod:${topic}`);
+      // `createDebug.enable` would replace the app's namespaces, and write them to the environment
+      if (CHOSEN_TOPICS.some((pattern) => matches(pattern, topic))) debug.enabled = true;
       const prefix = ALARM_PREFIXES[topic];
       current = {
         isOn: () => prefix !== undefined || debug.enabled,
