@@ -2,8 +2,8 @@
  * Bundles the node and the command into `dist/lib/bundled`, because Node.js takes most of a second to load their 500
  * modules one by one. Nothing is minified, so stack traces keep their names.
  *
- * The bundle includes the packages that are written in CommonJS, because esbuild would turn them into an ES module that
- * cannot run.
+ * esbuild turns a CommonJS package into an ES module that cannot run. So the folder also has copies of ws and debug as ES
+ * modules, which `imports` in package.json gives to bundlers. Node.js loads the installed packages, so that updates reach it.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
@@ -25,7 +25,11 @@ export async function writeNodeBundle(lib: string, separate: ReadonlySet<string>
   const { exports, dependencies, peerDependencies } = JSON.parse(await readFile('package.json', 'utf8')) as Manifest;
   const outdir = resolve(lib, 'bundled');
   const command = resolve(lib, 'cli/main.js');
-  const entryPoints: Record<string, string> = { command, ws: './node_modules/ws/wrapper.mjs' };
+  const entryPoints: Record<string, string> = {
+    command,
+    ws: './node_modules/ws/wrapper.mjs',
+    debug: './node_modules/debug/src/node.js',
+  };
   for (const { types, default: file } of Object.values(exports)) {
     if (file?.includes('/bundled/'))
       entryPoints[basename(file, '.js')] = resolve(lib, relative('dist/lib', types!).replace(/\.d\.ts$/, '.js'));
@@ -65,8 +69,9 @@ function ownModules(outdir: string, separate: ReadonlySet<string>): Plugin {
   return {
     name: 'own-modules',
     setup({ onLoad, onResolve }) {
-      // package.json maps this name to the bundled ws, except in Bun, which has its own
-      onResolve({ filter: /^ws$/ }, () => ({ path: '#ws', external: true }));
+      // Bun replaces ws with a module of its own. That suits the client (`#ws`), but lacks the limits and sockets that a node needs.
+      onResolve({ filter: /^ws$/ }, () => ({ path: '#server-ws', external: true }));
+      onResolve({ filter: /^debug$/ }, () => ({ path: '#debug', external: true }));
       onResolve({ filter: /^\./ }, ({ path, resolveDir }) => {
         const file = resolve(resolveDir, path);
         const fromBundle = relative(outdir, file).replaceAll(sep, '/');

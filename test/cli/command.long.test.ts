@@ -37,7 +37,7 @@ test('every command has help', async (t) => {
 test('help does not load the packages for sockets, tokens, metrics and MessagePack', async (t) => {
   const { stderr } = await run(['start', '--help'], { environment: { NODE_DEBUG: 'esm' } });
   t.true(stderr.includes('node_modules/commander/'), 'the log names the loaded modules');
-  for (const name of ['bundled/ws.js', 'node_modules/jose/', 'bundled/metrics-', 'node_modules/msgpackr/']) {
+  for (const name of ['node_modules/ws/', 'node_modules/jose/', 'bundled/metrics-', 'node_modules/msgpackr/']) {
     t.false(stderr.includes(name), name);
   }
 });

@@ -43,6 +43,11 @@ test('the packages in the bundle come with their licences', async (t) => {
   for (const name of ['ws', 'debug', 'prom-client']) t.true(text.includes(`=== ${name} `), name);
 });
 
+test('an app can update each dependency within its major version', async (t) => {
+  const { dependencies } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'));
+  for (const [name, range] of Object.entries<string>(dependencies)) t.regex(range, /^\^[1-9]/, name);
+});
+
 for (const [type, path] of [
   [HalodError, 'base/errors'],
   [OptionError, 'config/option-error'],

@@ -21,6 +21,31 @@ const client = connect(node.url, { token: await createToken({ user: 'alice', sec
 client.subscribe<{ text: string }>('room').on('message', ({ data }) => console.log(data.text.length));
 `;
 
+/** Watches the packages that it finds in node_modules, and prints what halod has done with them. */
+const WATCHING_APP = `
+import createDebug from 'debug';
+import { createNode } from 'halod';
+import { connect } from 'halod/client';
+import { WebSocket, WebSocketServer } from 'ws';
+
+const seen = new Set();
+for (const [{ prototype }, name] of [[WebSocketServer, 'handleUpgrade'], [WebSocket, 'send']]) {
+  const original = prototype[name];
+  prototype[name] = function (...args) {
+    seen.add(name);
+    return original.apply(this, args);
+  };
+}
+createDebug.log = (line) => seen.add(/\\w+:\\w+(?= )/.exec(line.replace(/^\\S+Z /, ''))[0]);
+const node = await createNode({ port: 0 });
+const other = await createNode({ port: 0, seeds: [node.url] });
+const client = connect(node.url, { transports: ['websocket'] });
+await client.publish('room', 'hi');
+createDebug('app:own')('still on');
+await Promise.all([client.close(), node.close({ drain: false }), other.close({ drain: false })]);
+console.log(JSON.stringify({ seen: [...seen].sort(), DEBUG: process.env.DEBUG }));
+`;
+
 test('the unpacked package has at most 6.75 MiB, and contains neither the simulator nor sources', async (t) => {
   const { packed } = await pack(t);
   const unwanted = packed.files
@@ -54,6 +79,17 @@ test('an app that uses the package compiles with `--strict` and without `--skipL
     (error: Error & { stdout: string }) => ({ stdout: error.message + error.stdout }),
   );
   t.is(stdout, '');
+});
+
+test('Node runs the installed ws and debug, and HALOD_LOG leaves the debug settings of the app alone', async (t) => {
+  const { folder, packed } = await pack(t);
+  await writeFile(join(folder, 'package.json'), '{"type":"module"}');
+  await install(folder, packed);
+  await writeFile(join(folder, 'app.js'), WATCHING_APP);
+  const env = { ...environment, DEBUG: 'app:*', DEBUG_COLORS: 'no', HALOD_LOG: 'none, memb*' };
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, ['app.js'], { cwd: folder, env });
+  t.deepEqual(JSON.parse(stdout), { seen: ['app:own', 'halod:member', 'handleUpgrade', 'send'], DEBUG: 'app:*' });
+  t.notRegex(stderr, /version of ws/, 'halod must know the newest ws that its range allows');
 });
 
 test('installed into an empty folder, `npx halod` starts a node that accepts messages and serves its console', async (t) => {
