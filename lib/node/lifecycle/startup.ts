@@ -4,6 +4,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { Disk } from '../disk/disk.js';
 import { type Identity, loadIdentity } from '../peers/identity.js';
 import { createLog, type Log } from '../process/log.js';
+import { platformWarnings } from '../process/platform-warnings.js';
 import type { Sources } from '../services/sources/sources.js';
 import { linkSecrets } from './core-options.js';
 import { hiddenRules } from './hidden-rules.js';
@@ -81,6 +82,7 @@ export class Startup {
     });
     await accessControl.start();
     for (const text of [...(starter.accessWarnings ?? []), ...hiddenRules(options.channels)]) warnings.warn(text);
+    for (const text of platformWarnings()) warnings.warn(text);
     const context = createContext(this.#parts, identity, url);
     const sources = options.sources.length > 0 ? await this.#loadSources(context) : null;
     await listeners.prepare(context, { accept: (ws, request) => lifecycle.run.links.accept(ws, request) });

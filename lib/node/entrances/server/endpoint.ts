@@ -191,7 +191,6 @@ export class HttpEndpoint {
       if (request.headers.origin !== undefined) throw new HalodError('forbidden', 'this path is for other nodes');
       this.#peerServer.handleUpgrade(request, socket, head, (ws) => {
         socket.off('error', destroy);
-        rememberSocket(ws, request.socket);
         this.#ports.keeper.keep(request.socket);
         links.accept(ws, request);
       });
@@ -218,7 +217,7 @@ export class HttpEndpoint {
     socket.cork();
     server.handleUpgrade(request, socket, head, (ws) => {
       socket.off('error', destroy);
-      rememberSocket(ws, request.socket);
+      rememberSocket(ws, socket);
       connection = connect({ ws: ws as ClientSocket, allowance, keeper: this.#ports.keeper, context });
     });
     connection?.flush();

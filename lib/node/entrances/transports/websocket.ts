@@ -163,7 +163,8 @@ export abstract class WebSocketConnection<Command>
     this.context.stats.badFrames++;
     const isTooLarge = error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
     const code = isTooLarge ? 'too-large' : 'bad-request';
-    const message = isTooLarge ? `the frame is larger than ${payloadLimitOf(this.#ws)} bytes` : error.message;
+    const limit = isTooLarge ? payloadLimitOf(this.#ws) : undefined;
+    const message = limit === undefined ? error.message : `the frame is larger than ${limit} bytes`;
     if (this.session === null) this.context.userLog.onRefusal('', 'connect', '', { code, message });
     else this.logEnd(code, message);
   }

@@ -21,7 +21,7 @@ import {
   WIRE_WITH_COPY_REFUSAL,
 } from '../../../wire/peer/handshake.js';
 import type { Log } from '../../process/log.js';
-import { NEW_LINK_PAYLOAD_MAX } from '../../process/net/ws-internals.js';
+import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../../process/net/ws-internals.js';
 import { type Address, peerUrlOf } from './addresses.js';
 import { rejectIfFirstRelease } from './first-release.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
@@ -200,6 +200,7 @@ export class PeerLinks implements LinkOwner {
 
   /** Call it for each WebSocket that another node opens. */
   accept(socket: WebSocket, request: IncomingMessage): void {
+    rememberSocket(socket, request.socket);
     const address = addressOf(request);
     const link = new PeerLink(socket, 'listener', address, this.#self, this);
     const excess = this.#unproven.add(link, address);

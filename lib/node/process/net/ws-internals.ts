@@ -1,45 +1,91 @@
 /**
- * All use of private parts of the package ws. They save time and memory, but a node also works with a version of ws that has
- * none of them.
+ * All use of private parts of the package ws, which are the fields of its parser. An app may install any later version of
+ * ws, so they are tried out when this module loads. If they fail, a node uses only the public API, and warns.
  */
 import type { Socket } from 'node:net';
+import type { Duplex, Writable } from 'node:stream';
 import * as wsPackage from 'ws';
 import { WebSocket } from 'ws';
 import { LIMITS } from '../../../base/limits.js';
-import { binaryPayloadAt } from './frame-head.js';
+import { BINARY_FRAME, binaryPayloadAt } from './frame-head.js';
 
-/** Whether frames can be written directly to the socket, which depends on internals of ws. */
-export const bypassesWs = typeof (WebSocket.prototype as unknown as { setSocket?: unknown }).setSocket === 'function';
-
-/** The fallback for a version of ws without the field `_socket`. It costs memory for each connection. */
-const sockets = new WeakMap<WebSocket, Socket>();
-
-/** Must be called for each WebSocket, with the socket of its upgrade. */
-export function rememberSocket(ws: WebSocket, socket: Socket): void {
-  if (!('_socket' in ws)) sockets.set(ws, socket);
-}
-
-export function socketOf(ws: WebSocket): Socket | null {
-  if (ws.readyState !== WebSocket.OPEN) return null;
-  return (ws as unknown as { _socket?: Socket | null })._socket ?? sockets.get(ws) ?? null;
-}
-
-interface Receiver {
-  _maxPayload?: unknown;
+interface Receiver extends Pick<Writable, 'writable' | 'on'> {
+  _maxPayload: number;
   /** While true, ws continues with the next frame in its buffer. */
-  _loop?: boolean;
+  _loop: boolean;
   /** Bytes in the buffer of ws, and of the fragments of a message before them. */
-  readonly _bufferedBytes?: number;
-  readonly _messageLength?: number;
+  readonly _bufferedBytes: number;
+  readonly _messageLength: number;
   /** Both are 0 between two messages. */
-  readonly _state?: number;
-  readonly _fragmented?: number;
-  readonly writable?: boolean;
-  write?(bytes: Buffer): boolean;
+  readonly _state: number;
+  readonly _fragmented: number;
+  write(bytes: Buffer): boolean;
+}
+
+const NO_BYTES = Buffer.alloc(0);
+const FIRST_FRAGMENT = 0x02;
+const LAST_FRAGMENT = 0x80;
+
+/** Whether ws works as halod expects. Only then are its private parts used, and frames written directly to the socket. */
+export const bypassesWs = parserWorksAsExpected();
+
+/** Checks the effect of each field on a parser without a connection, because a field may keep its name but lose its meaning. */
+function parserWorksAsExpected(): boolean {
+  try {
+    // `null` as the address creates a WebSocket that does not connect
+    if (!('_receiver' in new WebSocket(null as never, undefined, {}))) return false;
+    const { Receiver } = wsPackage as unknown as { Receiver: new (options: object) => Receiver };
+    const receiver = new Receiver({ maxPayload: 1 });
+    let messages = 0;
+    receiver.on('error', () => undefined);
+    receiver.on('message', () => {
+      messages++;
+      receiver._loop = false;
+    });
+    receiver._maxPayload = 2;
+    const steps = [
+      // the first message needs the raised limit, and stops the parser
+      { input: [BINARY_FRAME, 2, 0, 0, FIRST_FRAGMENT, 1, 0], messages: 1, unread: 3, isIdle: false },
+      { input: [], messages: 1, unread: 1, isIdle: false },
+      { input: [LAST_FRAGMENT, 0], messages: 2, unread: 0, isIdle: true },
+      { input: [BINARY_FRAME, 1], messages: 2, unread: 0, isIdle: false },
+    ];
+    return steps.every((step) => {
+      receiver.write(Buffer.from(step.input));
+      return messages === step.messages && unreadBytesOf(receiver) === step.unread && isIdle(receiver) === step.isIdle;
+    });
+  } catch {
+    return false;
+  }
 }
 
 function receiverOf(ws: WebSocket): Receiver | null {
-  return (ws as unknown as { readonly _receiver?: Receiver | null })._receiver ?? null;
+  return bypassesWs ? (ws as unknown as { readonly _receiver: Receiver | null })._receiver : null;
+}
+
+function unreadBytesOf(receiver: Receiver): number {
+  return receiver._bufferedBytes + receiver._messageLength;
+}
+
+/** Whether the next byte that arrives begins a message. */
+function isIdle(receiver: Receiver): boolean {
+  return receiver._state === 0 && receiver._fragmented === 0 && receiver._bufferedBytes === 0;
+}
+
+/** A property costs less memory for each connection than an entry in a `WeakMap`. */
+const SOCKET = Symbol('socket');
+
+interface WithSocket extends WebSocket {
+  [SOCKET]?: Socket;
+}
+
+/** Must be called for each WebSocket, with the socket of its upgrade. */
+export function rememberSocket(ws: WithSocket, socket: Duplex): void {
+  ws[SOCKET] = socket as Socket;
+}
+
+export function socketOf(ws: WithSocket): Socket | null {
+  return ws.readyState === WebSocket.OPEN ? (ws[SOCKET] ?? null) : null;
 }
 
 /**
@@ -48,32 +94,16 @@ function receiverOf(ws: WebSocket): Receiver | null {
  */
 export function limitPayload(ws: WebSocket, bytes: number): void {
   const receiver = receiverOf(ws);
-  if (typeof receiver?._maxPayload === 'number') receiver._maxPayload = bytes;
+  if (receiver !== null) receiver._maxPayload = bytes;
 }
 
 /** The maximum message size that applies now; undefined if ws does not show it. */
 export function payloadLimitOf(ws: WebSocket): number | undefined {
-  const bytes = receiverOf(ws)?._maxPayload;
-  return typeof bytes === 'number' ? bytes : undefined;
-}
-
-/** Whether `limitPayload` has an effect. ws has no other way to ask for this before a connection exists. */
-function canLimitPayload(): boolean {
-  const { Receiver } = wsPackage as { Receiver?: new () => Receiver };
-  try {
-    // `null` as the address creates a WebSocket that does not connect
-    return (
-      '_receiver' in new WebSocket(null as never, undefined, {}) && typeof new Receiver!()._maxPayload === 'number'
-    );
-  } catch {
-    return false;
-  }
+  return receiverOf(ws)?._maxPayload;
 }
 
 /** The maximum message size during the handshake between nodes. It is only small if it can be raised later. */
-export const NEW_LINK_PAYLOAD_MAX = canLimitPayload() ? LIMITS.handshakeBytesMax : LIMITS.peerFrameBytesMax;
-
-const NO_BYTES = Buffer.alloc(0);
+export const NEW_LINK_PAYLOAD_MAX = bypassesWs ? LIMITS.handshakeBytesMax : LIMITS.peerFrameBytesMax;
 
 /**
  * Stops the parser of ws after the current frame, until `parseRest`. Otherwise it could turn the rest of its buffer into
@@ -87,7 +117,7 @@ export function stopParsing(ws: WebSocket): void {
 export function parseRest(ws: WebSocket): void {
   const receiver = receiverOf(ws);
   // any write restarts the parser
-  if (receiver?.writable === true && unreadInputBytes(ws) > 0) receiver.write?.(NO_BYTES);
+  if (receiver?.writable === true && unreadInputBytes(ws) > 0) receiver.write(NO_BYTES);
 }
 
 /**
@@ -97,11 +127,11 @@ export function parseRest(ws: WebSocket): void {
  */
 export function readWholeMessages(ws: WebSocket, isMasked: boolean, onMessage: (payload: Buffer) => void): void {
   const receiver = receiverOf(ws);
-  const parse = receiver?.write?.bind(receiver);
-  if (receiver === null || parse === undefined) return;
+  if (receiver === null) return;
+  const parse = receiver.write.bind(receiver);
   receiver.write = (chunk) => {
     let at = 0;
-    while (receiver._state === 0 && receiver._fragmented === 0 && receiver._bufferedBytes === 0 && receiver.writable) {
+    while (isIdle(receiver) && receiver.writable) {
       const payload = binaryPayloadAt(chunk, at, isMasked);
       if (payload === null) break;
       at = payload.byteOffset - chunk.byteOffset + payload.length;
@@ -118,5 +148,5 @@ export function readWholeMessages(ws: WebSocket, isMasked: boolean, onMessage: (
  */
 export function unreadInputBytes(ws: WebSocket): number {
   const receiver = ws.readyState === WebSocket.CLOSED ? null : receiverOf(ws);
-  return receiver === null ? 0 : (receiver._bufferedBytes ?? 0) + (receiver._messageLength ?? 0);
+  return receiver === null ? 0 : unreadBytesOf(receiver);
 }

@@ -13,6 +13,7 @@ import { PeerLink } from '../../../../lib/node/peers/links/link.js';
 import { stretchSecrets } from '../../../../lib/node/peers/links/link-cipher.js';
 import { PeerLinks } from '../../../../lib/node/peers/links/peer-links.js';
 import { addressOf, UnprovenLinks } from '../../../../lib/node/peers/links/unproven-links.js';
+import { rememberSocket } from '../../../../lib/node/process/net/ws-internals.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
 import { PEER_SUBPROTOCOL, type Refusal, WIRE_VERSIONS } from '../../../../lib/wire/peer/handshake.js';
 import { until, WS_CLOSE } from '../../running.js';
@@ -372,7 +373,10 @@ test('a member cannot stop a node by falsely claiming that a later process of th
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0, maxPayload: LIMITS.handshakeBytesMax });
   t.teardown(() => server.close());
   await new Promise((resolve) => server.once('listening', resolve));
-  server.on('connection', (socket) => new PeerLink(socket, 'listener', '', rogue, callbacks));
+  server.on('connection', (socket, request) => {
+    rememberSocket(socket, request.socket);
+    new PeerLink(socket, 'listener', '', rogue, callbacks);
+  });
   a.links.dial(`127.0.0.1:${(server.address() as AddressInfo).port}`);
   await until(() => a.up.length === 1 && a.down.length > 0);
   t.deepEqual(a.originals, []);

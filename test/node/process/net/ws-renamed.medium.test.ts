@@ -18,7 +18,18 @@ loader._compile = function (source, file, ...rest) {
 };
 
 const { bypassesWs, unreadInputBytes } = await import('../../../../lib/node/process/net/ws-internals.js');
-const { startCluster, TestSocket } = await import('../../running.js');
+const { startCluster, startNode, TestSocket, within } = await import('../../running.js');
+
+test('a node says that it does not recognize ws', async (t) => {
+  const warned = new Promise((resolve) =>
+    process.on(
+      'warning',
+      ({ message }) => /does not recognize the installed version of ws/.test(message) && resolve(true),
+    ),
+  );
+  await startNode(t);
+  t.true(await within(warned, 'the warning'));
+});
 
 test('nodes form a cluster, and serve WebSocket clients with messages of any size', async (t) => {
   const [first, second] = await startCluster(t, 2);
