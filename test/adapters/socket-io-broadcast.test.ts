@@ -2,10 +2,12 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo, Socket as TcpSocket } from 'node:net';
+import { mock } from 'node:test';
 import test, { type ExecutionContext } from 'ava';
 import { Server, type ServerOptions, type Socket as ServerSocket } from 'socket.io';
 import { io as connect, type ManagerOptions, type Socket } from 'socket.io-client';
 import { createAdapter } from '../../lib/adapters/socket.io/index.js';
+import { broadcastLocally } from '../../lib/adapters/socket.io/local-broadcast.js';
 import { startNode, until } from '../node/running.js';
 
 interface Connected {
@@ -121,3 +123,23 @@ test('a client that the server disconnects still gets the events sent earlier in
   await until(() => client.disconnected, 'the end of the connection');
   t.deepEqual(got, [1, 2, 3]);
 });
+
+for (const [part, ownerOf] of [
+  ['_encode', (socket) => socket.nsp.adapter],
+  ['writeToEngine', (socket) => socket.client],
+  ['writeBuffer', (socket) => socket.conn],
+  ['_canSendPreEncodedFrame', (socket) => socket.conn.transport],
+  ['socket', (socket) => socket.conn.transport],
+] as [string, (socket: ServerSocket) => object][]) {
+  test(`without its private part ${part}, Socket.IO sends the event itself`, async (t) => {
+    const { socket } = await start(t);
+    await until(() => socket.conn.transport.writable, 'a connection without data to write');
+    const writes = mock.method(socket.client as unknown as { writeToEngine(): void }, 'writeToEngine', () => undefined);
+    const owner = ownerOf(socket);
+    const value: unknown = Reflect.get(owner, part);
+    Reflect.set(owner, part, undefined);
+    const isHandled = broadcastLocally(socket.nsp.adapter, { type: 2, data: ['said', 1] }, { rooms: new Set() });
+    Reflect.set(owner, part, value);
+    t.is(writes.mock.callCount(), isHandled ? 1 : 0);
+  });
+}

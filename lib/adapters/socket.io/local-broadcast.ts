@@ -8,7 +8,7 @@ import type { BroadcastOptions } from 'socket.io-adapter';
 // The types below describe private parts of Socket.IO, Engine.IO and ws. If one is missing, Socket.IO sends the event itself.
 
 interface Adapter {
-  readonly nsp: { readonly name: string };
+  readonly nsp: { readonly name: string; readonly sockets: ReadonlyMap<string, ServerSocket> };
   _encode?(packet: object, options: PacketOptions): unknown;
   apply?(opts: BroadcastOptions, send: (socket: ServerSocket) => void): void;
 }
@@ -23,7 +23,7 @@ interface PacketOptions {
 
 interface ServerSocket {
   readonly conn: Connection;
-  readonly client: { writeToEngine(encoded: unknown, options: PacketOptions): void };
+  readonly client: { writeToEngine?(encoded: unknown, options: PacketOptions): void };
   /** Since Socket.IO 4.5. */
   notifyOutgoingListeners?(packet: object): void;
   packet(encoded: unknown, options: PacketOptions): void;
@@ -32,7 +32,7 @@ interface ServerSocket {
 interface Connection extends Emitter {
   readonly readyState: string;
   readonly server: Emitter;
-  readonly writeBuffer: readonly unknown[];
+  readonly writeBuffer?: readonly unknown[];
   readonly transport: {
     readonly writable: boolean;
     readonly socket?: { readonly _socket?: TcpSocket | null };
@@ -51,7 +51,8 @@ const corked: TcpSocket[] = [];
 /** Returns false if Socket.IO must send the event itself, because a private method is missing. */
 export function broadcastLocally(adapter: object, packet: object, opts: BroadcastOptions): boolean {
   const { nsp, _encode, apply } = adapter as Adapter;
-  if (!_encode || !apply) return false;
+  const anySocket = nsp.sockets.values().next().value;
+  if (!_encode || !apply || (anySocket?.notifyOutgoingListeners && !anySocket.client.writeToEngine)) return false;
   const { compress, volatile } = opts.flags ?? {};
   const packetOptions: PacketOptions = { preEncoded: true, compress, volatile };
   const encoded = _encode.call(adapter, Object.assign(packet, { nsp: nsp.name }), packetOptions);
@@ -61,7 +62,7 @@ export function broadcastLocally(adapter: object, packet: object, opts: Broadcas
     // early versions have no `writeToEngine`, or one with other arguments
     if (!socket.notifyOutgoingListeners) return socket.packet(encoded, { ...packetOptions });
     socket.notifyOutgoingListeners(packet);
-    if (!frame || !tryWrite(socket.conn, frame, packetOptions)) socket.client.writeToEngine(encoded, packetOptions);
+    if (!frame || !tryWrite(socket.conn, frame, packetOptions)) socket.client.writeToEngine!(encoded, packetOptions);
   });
   return true;
 }
@@ -69,7 +70,7 @@ export function broadcastLocally(adapter: object, packet: object, opts: Broadcas
 /** Returns false if Engine.IO must send the event itself, because it has to buffer or compress it, or to notify the app. */
 function tryWrite(connection: Connection, frame: Uint8Array, options: PacketOptions): boolean {
   const { readyState, server, transport, writeBuffer } = connection;
-  if (readyState !== 'open' || !transport.writable || writeBuffer.length > 0) return false;
+  if (readyState !== 'open' || !transport.writable || writeBuffer?.length !== 0) return false;
   if (!transport._canSendPreEncodedFrame?.({ options }) || isWatched(connection) || isWatched(server)) return false;
   const tcp = transport.socket?._socket;
   if (!tcp?.writable) return false;
