@@ -73,7 +73,12 @@ export function removeDirectory(directory: string): void {
 export function serverEnvironment(): Record<string, string> {
   // nginx is in /usr/sbin, which is often not in the PATH of normal users
   const path = `${process.env['PATH']}:/usr/sbin:/sbin`;
-  return { NODE_ENV: 'production', NODE_OPTIONS: process.env['BENCH_NODE_OPTIONS'] ?? '', PATH: path };
+  return {
+    NODE_ENV: 'production',
+    NODE_OPTIONS: process.env['BENCH_NODE_OPTIONS'] ?? '',
+    PATH: path,
+    DO_NOT_TRACK: '1',
+  };
 }
 
 const started = new Set<RunningProcess>();

@@ -24,10 +24,12 @@ export interface HalodSetup {
   readonly hasSecrets?: boolean;
   /** The folder of another build of halod. @throws if there is none */
   readonly release?: () => string;
+  /** The program that runs the nodes instead of Node.js. */
+  readonly runtime?: string;
 }
 
 export async function startStandalone(count: number, directory: string, setup: HalodSetup): Promise<StartedCluster> {
-  const { options = [], onDisk, isSecure, hasSecrets = isSecure, release } = setup;
+  const { options = [], onDisk, isSecure, hasSecrets = isSecure, release, runtime = process.execPath } = setup;
   const shared = [
     '--port',
     '0',
@@ -39,7 +41,7 @@ export async function startStandalone(count: number, directory: string, setup: H
   const start = (index: number, ...seed: string[]) => {
     const data = onDisk ? ['--data', join(directory, `node-${index}`)] : [];
     const settings = { environment: serverEnvironment(), readyTimeoutMs: START_TIMEOUT_MS };
-    return startNodeProcess(nodeCommand([...shared, ...data, ...seed], main), settings);
+    return startNodeProcess(nodeCommand([...shared, ...data, ...seed], main).with(0, runtime), settings);
   };
   const first = await start(0);
   const others = Array.from({ length: count - 1 }, (_, index) => start(index + 1, '--seed', first.url));

@@ -1,9 +1,10 @@
 /** halod as its users start it, one process per node. */
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
+import { BUN } from '../harness/bun.js';
 import { HISTORY_MESSAGES } from './centrifugo.js';
 import { type HalodSetup, startEmbedded, startStandalone } from './halod-cluster.js';
-import type { ComparedSystem } from './system.js';
+import { type ComparedSystem, versionOf } from './system.js';
 import type { WireName } from './wires/registry.js';
 
 const COMMON =
@@ -74,6 +75,16 @@ export const halodEmbedded: ComparedSystem = {
     'as halod, but each node is in an Express server, and relays to its readers instead of redirecting them',
   workloads: ['unicast', 'latency', 'idle'],
   start: startEmbedded,
+};
+
+export const halodBun: ComparedSystem = {
+  ...systemOf({ ...halod, name: 'halod-bun', title: 'halod in Bun', runtime: BUN }),
+  configuration: 'as halod, but each node runs in Bun',
+  workloads: ['unicast', 'latency', 'idle'],
+  versions: () => ({
+    ...halod.versions(),
+    ...versionOf('bun', [BUN, '--version'], /([\d.]+)/, 'test/surroundings/runtimes/install'),
+  }),
 };
 
 export const halodOneCopy = systemOf({

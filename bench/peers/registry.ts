@@ -2,6 +2,7 @@
 import { centrifugo, centrifugoHistory, centrifugoProduction } from './centrifugo.js';
 import {
   halod,
+  halodBun,
   halodCentrifugo,
   halodEarlier,
   halodEmbedded,
@@ -22,6 +23,7 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   halodEarlier,
   halodProduction,
   halodEmbedded,
+  halodBun,
   halodOneCopy,
   halodOnDisk,
   halodSynced,
