@@ -131,6 +131,8 @@ export class Certificate {
 
   async #read(): Promise<Files> {
     const { tlsCert, tlsKey, tlsCa } = this.#options;
+    // even an empty context loads the root certificates, which slows the start
+    if (this.#paths.length === 0) return {};
     const cert = tlsCert === '' ? undefined : await readCertificates('--tls-cert', tlsCert);
     const files: Files = {
       ...(cert === undefined ? {} : { cert, key: await readKey(tlsKey, cert) }),
