@@ -8,7 +8,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { basename, join, relative, resolve, sep } from 'node:path';
-import { build, type Plugin } from 'esbuild';
+import { build, type Metafile, type Plugin } from 'esbuild';
 import { inFunctionScope } from './function-scope.js';
 import { write, writeFolder } from './output.js';
 
@@ -34,20 +34,23 @@ export async function writeNodeBundle(lib: string, separate: ReadonlySet<string>
     if (file?.includes('/bundled/'))
       entryPoints[basename(file, '.js')] = resolve(lib, relative('dist/lib', types!).replace(/\.d\.ts$/, '.js'));
   }
-  const { outputFiles, metafile } = await build({
-    entryPoints,
-    outdir,
-    bundle: true,
-    splitting: true,
-    platform: 'node',
-    format: 'esm',
-    external: Object.keys({ ...dependencies, ...peerDependencies }),
-    // the native helpers of ws stay out, because some bundlers replace them with empty modules
-    define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
-    plugins: [ownModules(outdir, separate), fewChunks(lib), WITHOUT_REQUIRE],
-    metafile: true,
-    write: false,
-  });
+  const bundle = (shared: readonly string[]) =>
+    build({
+      entryPoints,
+      outdir,
+      bundle: true,
+      splitting: true,
+      platform: 'node',
+      format: 'esm',
+      external: Object.keys({ ...dependencies, ...peerDependencies }),
+      // the native helpers of ws stay out, because some bundlers replace them with empty modules
+      define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
+      plugins: [ownModules(outdir, separate), fewChunks(lib, shared), WITHOUT_REQUIRE],
+      metafile: true,
+      write: false,
+    });
+  // the first pass only shows which modules the node shares with the small commands
+  const { outputFiles, metafile } = await bundle(modulesInSmallChunks((await bundle([])).metafile));
   const licences = { path: join(outdir, 'LICENSES.txt'), text: await licencesOf(Object.keys(metafile.inputs)) };
   const modules = outputFiles.map(({ path, text }) => {
     const code = text.replace(MEMBER_COMMENT, '');
@@ -87,21 +90,34 @@ function ownModules(outdir: string, separate: ReadonlySet<string>): Plugin {
 /** The parts that are loaded on demand, and either run inside a node or need much of its code. */
 const NEEDS_NODE = /^(?:node|connectors|cli.(?:start.start|backup|plan))\b/;
 
-/** Lets those parts import the whole node. Otherwise esbuild cuts it into a chunk for each set of parts that share a module. */
-function fewChunks(lib: string): Plugin {
+/**
+ * Lets those parts import the whole node, and the other commands all `shared` modules. Otherwise esbuild makes a chunk for
+ * each set of parts that share a module, and each file slows the start.
+ */
+function fewChunks(lib: string, shared: readonly string[]): Plugin {
   return {
     name: 'few-chunks',
     setup({ onLoad, onResolve }) {
       onResolve({ filter: /^\./ }, ({ path, kind, resolveDir }) => {
         const part = relative(lib, resolve(resolveDir, path)).replaceAll(sep, '/');
-        return kind === 'dynamic-import' && NEEDS_NODE.test(part) ? { path: part, namespace: 'part' } : undefined;
+        const isPart = kind === 'dynamic-import' && (NEEDS_NODE.test(part) || part.startsWith('cli/'));
+        return isPart ? { path: part, namespace: 'part' } : undefined;
       });
-      onLoad({ filter: /./, namespace: 'part' }, ({ path }) => ({
-        contents: `import './index.js'; export * from './${path}';`,
-        resolveDir: lib,
-      }));
+      onLoad({ filter: /./, namespace: 'part' }, ({ path }) => {
+        const imports = (NEEDS_NODE.test(path) ? ['./index.js'] : shared).map(
+          (file) => `import ${JSON.stringify(file)};`,
+        );
+        return { contents: `${imports.join('')} export * from './${path}';`, resolveDir: lib };
+      });
     },
   };
+}
+
+/** The absolute paths of the modules that the main entry loads from other chunks than the node's, which is the largest. */
+function modulesInSmallChunks({ outputs }: Metafile): string[] {
+  const [, main] = Object.entries(outputs).find(([path]) => basename(path) === 'halod.js')!;
+  const chunks = main.imports.flatMap(({ path }) => outputs[path] ?? []).sort((a, b) => b.bytes - a.bytes);
+  return chunks.slice(1).flatMap(({ inputs }) => Object.keys(inputs).map((path) => resolve(path)));
 }
 
 /** Packages that the included ones load for features that halod does not use. */

@@ -30,7 +30,7 @@ async function loadedBy(entry: string): Promise<string[]> {
 
 test('the main entry loads few files, and nothing for metrics, tokens, key files, sources or pages', async (t) => {
   const files = await loadedBy('halod');
-  t.true(files.length < 50, `${files.length} files`);
+  t.true(files.length < 35, `${files.length} files`);
   t.notRegex(files.join(), /metrics|jose|libp2p|protons|msgpackr-extract|sources|page-files/);
 });
 
