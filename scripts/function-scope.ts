@@ -1,11 +1,13 @@
 /**
  * Moves the code of a bundled module into a function. At the top of a module, V8 treats only an unexported `const` as
  * constant, and esbuild declares everything with `var` or `function`. Inside a function, V8 sees which names are never
- * assigned again, and compiles their values into the code.
+ * assigned again, and compiles their values into the code. On three nodes, that saves a tenth of the CPU time of a delivery
+ * (`npm run bench -- earlier`, beside a build without this step).
  */
+import { transformSync } from 'esbuild';
 
 const IMPORT = /^import (?:[^;"]* from )?"[^"]+";\n/gm;
-const EXPORT = /^export \{[^}]*\};\n/m;
+const EXPORT = /^export \{[^}]*\};\n/gm;
 const IMPORTED_NAME = /[\w$]+(?=,|\s*\}| from ")/g;
 const EXPORTED_NAME = /(?<=[{,]\s*)[\w$]+/g;
 
@@ -14,8 +16,9 @@ const EXPORTED_NAME = /(?<=[{,]\s*)[\w$]+/g;
  * module has run, so no export may be assigned later.
  */
 export function inFunctionScope(text: string, importCount: number): string {
-  const exports = EXPORT.exec(text)?.[0];
+  const [exports, ...moreExports] = text.match(EXPORT) ?? [];
   if (exports === undefined) return text;
+  if (moreExports.length > 0) throw new Error('found more than one export statement');
   const imports: string[] = text.match(IMPORT) ?? [];
   if (imports.length !== importCount) throw new Error(`found ${imports.length} imports instead of ${importCount}`);
   const imported = namesIn(imports);
@@ -24,7 +27,10 @@ export function inFunctionScope(text: string, importCount: number): string {
   // other imports stay live bindings, because an app may replace a function of Node.js at any time
   const parameters = namesIn(imports.filter((statement) => statement.includes('"./chunk-'))).join(', ');
   const results = `{ ${own.join(', ')} }`;
-  return `${imports.join('')}const ${results} = (function (${parameters}) {\n${body}return ${results};\n})(${parameters});\n${exports}`;
+  const moved = `${imports.join('')}const ${results} = (function (${parameters}) {\n${body}return ${results};\n})(${parameters});\n${exports}`;
+  // throws for code that is valid only at the top of a module, such as `await`
+  transformSync(moved);
+  return moved;
 }
 
 function namesIn(imports: readonly string[]): string[] {

@@ -15,7 +15,9 @@ test('a module keeps its exports, also renamed and imported ones', async (t) => 
   t.deepEqual([name, alias, paths.sep], ['b', 'b', '/']);
 });
 
-test('the build fails instead of cutting an import statement out of a string', (t) => {
+test('the build fails instead of cutting a statement out of a string, or moving an await into the function', (t) => {
+  t.throws(() => inFunctionScope('var help = `\nexport { a };\n`;\nexport { help };\n', 0));
+  t.throws(() => inFunctionScope('var a = await 1;\nexport { a };\n', 0));
   t.throws(() => inFunctionScope('var help = `\nimport "halod";\n`;\nexport { help };\n', 0));
 });
 
