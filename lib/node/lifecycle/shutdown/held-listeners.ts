@@ -2,7 +2,7 @@
  * Keeps the present listeners for a signal from running, by putting a placeholder in the place of each. Like the wrapper of `once`, a
  * placeholder names its listener in the property `listener`, so `process.off` and `process.listeners` work as before.
  */
-export type Listener = ((signal: NodeJS.Signals, number?: number) => void) & { readonly listener?: unknown };
+export type SignalListener = ((signal: NodeJS.Signals, number?: number) => void) & { readonly listener?: unknown };
 
 /** False in Bun, whose `process` ignores the property `listener`. */
 export function canHoldListeners(): boolean {
@@ -17,16 +17,17 @@ export function canHoldListeners(): boolean {
 }
 
 /** Returns a function that puts the listeners back, and returns those that the app has not removed since. */
-export function holdListeners(signal: NodeJS.Signals, own: Listener): () => Listener[] {
-  const others = (): Listener[] => (process.rawListeners(signal) as Listener[]).filter((listener) => listener !== own);
+export function holdListeners(signal: NodeJS.Signals, own: SignalListener): () => SignalListener[] {
+  const others = (): SignalListener[] =>
+    (process.rawListeners(signal) as SignalListener[]).filter((listener) => listener !== own);
   /** Keeps the order. The listener `own` stays meanwhile, because a signal would end a process that has none. */
-  const replaceEach = (replace: (listener: Listener) => Listener): void => {
+  const replaceEach = (replace: (listener: SignalListener) => SignalListener): void => {
     const listeners = others();
     // from the end, because `off` removes the last match, which could be a placeholder of the same function
     for (const listener of [...listeners].reverse()) process.off(signal, listener);
     for (const listener of listeners) process.on(signal, replace(listener));
   };
-  const byPlaceholder = new Map<Listener, Listener>();
+  const byPlaceholder = new Map<SignalListener, SignalListener>();
   replaceEach((listener) => {
     const placeholder = Object.assign(() => undefined, { listener: listener.listener ?? listener });
     byPlaceholder.set(placeholder, listener);

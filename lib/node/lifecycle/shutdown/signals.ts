@@ -4,7 +4,7 @@
  * for it. The handlers decide when the process ends. Without any, it ends with the nodes.
  */
 import { constants } from 'node:os';
-import { canHoldListeners, holdListeners, type Listener } from './held-listeners.js';
+import { canHoldListeners, holdListeners, type SignalListener } from './held-listeners.js';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as `npm run`, which forwards it. */
@@ -35,7 +35,7 @@ interface Shutdown {
 class ProcessSignals {
   readonly #targets = new Set<SignalTarget>();
   /** By signal, the function that releases its older listeners. Null while this object does not listen. */
-  #releases: Map<NodeJS.Signals, () => Listener[]> | null = null;
+  #releases: Map<NodeJS.Signals, () => SignalListener[]> | null = null;
   /** Null unless a shutdown is under way. */
   #shutdown: Shutdown | null = null;
 
@@ -56,7 +56,7 @@ class ProcessSignals {
   }
 
   /** Returns the listeners that were held, by signal. */
-  #stopListening(): Map<NodeJS.Signals, Listener[]> {
+  #stopListening(): Map<NodeJS.Signals, SignalListener[]> {
     const held = new Map(Array.from(this.#releases ?? [], ([signal, release]) => [signal, release()]));
     for (const signal of SIGNALS) process.off(signal, this.#onSignal);
     this.#releases = null;
