@@ -214,6 +214,7 @@ export class Lifecycle {
       this.#parts.ports.warn?.(
         `this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied(entriesLeft)}`,
       );
+    if (this.#parts.ports.mayStop?.() === false) return;
     this.#enter('left');
     this.#report('left', isCopied ? { slotsLeft: 0, entriesLeft: 0 } : unconfirmed);
   }

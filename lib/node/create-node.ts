@@ -35,9 +35,8 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
   readonly env?: boolean;
   /**
    * If `true`, SIGTERM and SIGINT shut the node down. It hands over its data at once, while your requests, jobs and
-   * streams get 8 s to finish, or `drainTimeoutMs` if you set that. The process then exits, unless you have a
-   * handler of your own for the signal. A handler that you add after the node runs at once, and must await
-   * `node.close()` before it exits. Older ones run after the shutdown. Default: `false`.
+   * streams get 8 s to finish, or `drainTimeoutMs` if you set that. Your own handlers for the signal run after that,
+   * just before the node stops. Without any, the process exits. Default: `false`.
    */
   readonly handleSignals?: boolean;
 }

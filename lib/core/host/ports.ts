@@ -100,6 +100,8 @@ export interface NodePorts {
   onStateChange(state: NodeState): void;
   /** A draining node stays a member while this is true, so that its app can still use it. The host limits the time. */
   isAppBusy?(): boolean;
+  /** Asked when a drain has handed everything over. The node keeps forwarding its app's calls while this is false. */
+  mayStop?(): boolean;
   onDrainProgress(progress: DrainProgress): void;
   /**
    * Other nodes know a later `generation` of this node. A process that has just started chose too low a generation, and must

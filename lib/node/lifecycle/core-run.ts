@@ -28,6 +28,7 @@ interface CoreRunPorts {
   /** Calls `act` unless the node has stopped or failed. */
   readonly step: (act: (now: number) => void) => void;
   isAppBusy(): boolean;
+  mayStop(): boolean;
   /** Other nodes remember a later generation of this node. */
   onLaterGeneration(generation: Generation): void;
   /** An earlier process with this node's identity is still running. */
@@ -158,6 +159,7 @@ export class CoreRun {
         setImmediate(() => node.emit('state', state));
       },
       isAppBusy: () => this.#ports.isAppBusy(),
+      mayStop: () => this.#ports.mayStop(),
       onDrainProgress: (progress) => void setImmediate(() => node.emit('drain', progress)),
       onSuperseded: (generation) => void setImmediate(() => this.#ports.onLaterGeneration(generation)),
       onEvent: (event) => {

@@ -36,6 +36,9 @@ export class GracefulStop {
   #appWork: AppWork | null = null;
   /** Publishes from before that are still queued in the intake. The time limit of the app's work does not apply to them. */
   #hasEarlierPublishes = false;
+  /** See `ShutDown`. Null unless that step is still to begin. */
+  #beforeStop: (() => Promise<void>) | null = null;
+  #awaitsBeforeStop = false;
   #closing: Promise<void> | null = null;
   #draining: Promise<void> | null = null;
   /** When a graceful stop began. If this is null, the node stops without waiting for its pending webhooks. */
@@ -96,7 +99,7 @@ export class GracefulStop {
   }
 
   /** See `ShutDown`. */
-  shutDown(workMs: number, requests: WorkInProgress): Promise<void> {
+  shutDown(workMs: number, requests: WorkInProgress, beforeStop?: () => Promise<void>): Promise<void> {
     const { state, startup } = this.#lifecycle;
     if (state === 'joining' && announcesAbortedJoin(this.#core, startup.disk?.restored ?? null)) return this.drain();
     if (!this.#isMember || this.#appWork !== null) return this.#closing ?? this.#draining ?? this.#lifecycle.stop();
@@ -107,8 +110,24 @@ export class GracefulStop {
     if (awaitsSuccessor())
       this.#parts.warnings.warn(`this node waits up to ${workMs / 1_000} s for another one to take over its data`);
     this.#finishAppWork(workMs, requests);
+    this.#beforeStop = beforeStop ?? null;
     this.#closing = this.#closeNow(awaitsSuccessor);
     return this.#closing;
+  }
+
+  /** Call it repeatedly once the handover is complete. The first call begins `beforeStop`. */
+  mayStop(): boolean {
+    if (this.#beforeStop !== null) void this.#runBeforeStop(this.#beforeStop);
+    return !this.#awaitsBeforeStop;
+  }
+
+  async #runBeforeStop(beforeStop: () => Promise<void>): Promise<void> {
+    this.#beforeStop = null;
+    this.#awaitsBeforeStop = true;
+    // the app may exit in `beforeStop`
+    this.#warnOfLastCopy();
+    await beforeStop();
+    this.#awaitsBeforeStop = false;
   }
 
   /** Starts the time that the app has left, unless it is running already. */
@@ -130,6 +149,7 @@ export class GracefulStop {
     if (mustWait()) await waitWhile(mustWait);
     if (!this.#isMember) return this.#lifecycle.stop();
     if (hasPeers(this.#core)) return this.drain();
+    if (!this.mayStop()) await waitWhile(() => !this.mayStop());
     this.#warnOfLastCopy();
     await this.#parts.listeners.finishRequests();
     return this.#lifecycle.stop();

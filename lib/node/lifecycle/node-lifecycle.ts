@@ -46,7 +46,7 @@ export class NodeLifecycle {
     this.startup = new Startup(this.parts);
     this.gracefulStop = new GracefulStop(this.parts, this);
     const { certificate } = this.parts.listeners;
-    setup.starter.takeShutDown?.((workMs, requests) => this.gracefulStop.shutDown(workMs, requests));
+    setup.starter.takeShutDown?.((...args) => this.gracefulStop.shutDown(...args));
     setup.starter.takeReloadable?.({
       replaceSecrets: (secrets) => this.run.replaceSecrets(secrets),
       reloadKeySet: () => this.run.opened.context.authenticator.reloadKeySet(),
@@ -112,6 +112,7 @@ export class NodeLifecycle {
     const run = new CoreRun(this.parts, opened, {
       step: (act) => this.#step(act),
       isAppBusy: () => this.gracefulStop.isAppBusy,
+      mayStop: () => this.gracefulStop.mayStop(),
       onLaterGeneration: (generation) => this.#onLaterGeneration(generation),
       onOriginalFound: () => this.#onOriginalFound(),
     });

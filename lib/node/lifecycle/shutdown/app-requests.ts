@@ -3,10 +3,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AppServer } from '../../entrances/server/embedding.js';
 import type { WorkInProgress } from './app-work.js';
 
+/** A GET that lasts longer is probably a long poll or a stream, which only the app's signal handler would end. */
+const GETS_MS = 2_000;
+
 export class AppRequests implements WorkInProgress {
   readonly #server: AppServer | undefined;
   readonly #open = new Set<ServerResponse>();
   #closesConnections = false;
+  #waitsForGetsUntil = Number.POSITIVE_INFINITY;
 
   constructor(server: AppServer | undefined) {
     this.#server = server;
@@ -14,7 +18,13 @@ export class AppRequests implements WorkInProgress {
   }
 
   get isBusy(): boolean {
-    return this.#open.size > 0;
+    if (performance.now() < this.#waitsForGetsUntil) return this.#open.size > 0;
+    return [...this.#open].some(({ req }) => req.method !== 'GET');
+  }
+
+  /** For when the app's signal handlers wait for the requests. */
+  limitWaitForGets(): void {
+    this.#waitsForGetsUntil = performance.now() + GETS_MS;
   }
 
   /** From now on each answer closes its connection, so that the client's next request can go to another instance. */

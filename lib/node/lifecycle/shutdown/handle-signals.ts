@@ -7,8 +7,11 @@ import type { WorkInProgress } from './app-work.js';
 import { watchSignals } from './signals.js';
 import { waitWhile } from './wait.js';
 
-/** Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. */
-export type ShutDown = (workMs: number, requests: WorkInProgress) => Promise<void>;
+/**
+ * Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. When an exit would
+ * lose nothing, it calls `beforeStop`, and the node keeps serving calls until that resolves.
+ */
+export type ShutDown = (workMs: number, requests: WorkInProgress, beforeStop?: () => Promise<void>) => Promise<void>;
 
 /** Returns a function that undoes it, which also happens when the node has closed. */
 export function shutDownOnSignals(
@@ -20,11 +23,12 @@ export function shutDownOnSignals(
   const requests = new AppRequests(server);
   let deadline = 0;
   const stopWatching = watchSignals({
-    shutDown: async () => {
+    shutDown: async (runHandlers) => {
       deadline = performance.now() + workMs;
       requests.closeAfterAnswers();
+      if (runHandlers !== undefined) requests.limitWaitForGets();
       // the server keeps listening meanwhile, because other nodes connect through it
-      await shutDown(workMs, requests);
+      await shutDown(workMs, requests, runHandlers);
       // lets the process end even if the app's handler leaves the server open
       server?.unref();
     },

@@ -1,20 +1,23 @@
 /**
- * Shuts down the nodes of this process on SIGTERM and SIGINT. Handlers that are older than the first node run after that: they
- * belong to a framework, and would exit during the handover. Later handlers run at once, because they may use a node and can wait
- * for it. The handlers decide when the process ends. Without any, it ends with the nodes.
+ * Shuts down the nodes of this process on SIGTERM and SIGINT. The app's own handlers wait until an exit would lose nothing, because
+ * many of them exit or close the server. They run just before the nodes stop, so they can still publish, and they decide when the
+ * process ends. Without any, it ends with the nodes.
  */
-import { constants } from 'node:os';
-import { canHoldListeners, holdListeners, type SignalListener } from './held-listeners.js';
+import { setTimeout as pause } from 'node:timers/promises';
+import { canHoldListeners, HeldListeners } from './held-listeners.js';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as `npm run`, which forwards it. */
 const SAME_KEYSTROKE_MS = 250;
 const EXIT_BY_SIGINT = 130;
+/** The time for the calls that a handler makes as soon as it runs. */
+const LAST_CALLS_MS = 500;
 /** The symbol is global, because a bundler may load this module twice, and each copy would take the other for the app. */
 const SHARED = Symbol.for('halod.signals');
 
 export interface SignalTarget {
-  shutDown(): Promise<void>;
+  /** `runHandlers` is missing if no handlers wait. It is called when an exit would lose nothing, and the node stops after it. */
+  shutDown(runHandlers?: () => Promise<void>): Promise<void>;
   /** Called after `shutDown`, unless the app's own handler is left to end the process. */
   beforeExit(): Promise<void>;
 }
@@ -34,8 +37,8 @@ interface Shutdown {
 
 class ProcessSignals {
   readonly #targets = new Set<SignalTarget>();
-  /** By signal, the function that releases its older listeners. Null while this object does not listen. */
-  #releases: Map<NodeJS.Signals, () => SignalListener[]> | null = null;
+  /** Null while this object does not listen, and empty if the runtime cannot hold listeners. */
+  #held: Map<NodeJS.Signals, HeldListeners> | null = null;
   /** Null unless a shutdown is under way. */
   #shutdown: Shutdown | null = null;
 
@@ -49,18 +52,20 @@ class ProcessSignals {
   }
 
   #listen(): void {
-    if (this.#releases !== null) return;
+    if (this.#held !== null) return;
     for (const signal of SIGNALS) process.prependListener(signal, this.#onSignal);
-    const held = canHoldListeners() ? SIGNALS : [];
-    this.#releases = new Map(held.map((signal) => [signal, holdListeners(signal, this.#onSignal)]));
+    const signals = canHoldListeners() ? SIGNALS : [];
+    this.#held = new Map(signals.map((signal) => [signal, new HeldListeners(signal, this.#onSignal)]));
   }
 
-  /** Returns the listeners that were held, by signal. */
-  #stopListening(): Map<NodeJS.Signals, SignalListener[]> {
-    const held = new Map(Array.from(this.#releases ?? [], ([signal, release]) => [signal, release()]));
+  #release(): void {
+    for (const listeners of this.#held?.values() ?? []) listeners.release();
+  }
+
+  #stopListening(): void {
+    this.#release();
     for (const signal of SIGNALS) process.off(signal, this.#onSignal);
-    this.#releases = null;
-    return held;
+    this.#held = null;
   }
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
@@ -70,28 +75,38 @@ class ProcessSignals {
       process.off('exit', this.#warnOfEarlyExit);
       process.exit(EXIT_BY_SIGINT);
     }
+    const others = process.listeners(signal).filter((listener) => listener !== this.#onSignal);
     // checked for later signals too, because some frameworks exit by removing their handler and raising the signal again
-    this.#shutdown.endsProcess ||= !hasAppHandler(signal);
+    this.#shutdown.endsProcess ||= others.length <= countPassiveListeners();
     if (isFirst) void this.#run(signal, this.#shutdown);
   };
 
   async #run(signal: NodeJS.Signals, shutdown: Shutdown): Promise<void> {
     const targets = [...this.#targets];
+    const handlers = shutdown.endsProcess ? undefined : this.#held?.get(signal);
+    const arrive = handlers && onceAllArrive(targets, () => this.#runHandlers(handlers));
     process.on('exit', this.#warnOfEarlyExit);
-    await Promise.allSettled(targets.map((target) => target.shutDown()));
+    await Promise.allSettled(
+      // a node that is still starting, or that fails, stops without a handover
+      targets.map((target) => target.shutDown(arrive && (() => arrive(target))).finally(() => arrive?.(target))),
+    );
     process.off('exit', this.#warnOfEarlyExit);
-    if (shutdown.endsProcess) {
-      await Promise.allSettled(targets.map((target) => target.beforeExit()));
-      // raising the signal again would not do, because the kernel ignores it for process 1 of a container
-      process.exit();
-    }
+    if (shutdown.endsProcess) await Promise.allSettled(targets.map((target) => target.beforeExit()));
+    // raising the signal again would not do, because the kernel ignores it for process 1 of a container
+    if (shutdown.endsProcess) process.exit();
+    this.#shutdown = null;
+    this.#stopListening();
+    if (this.#targets.size > 0) this.#listen();
+  }
+
+  #runHandlers(handlers: HeldListeners): Promise<void> {
     // in a callback, an error of a handler is an uncaught exception, as it would be without a node
     setImmediate(() => {
-      this.#shutdown = null;
-      const held = this.#stopListening().get(signal) ?? [];
-      for (const listener of held) listener.call(process, signal, constants.signals[signal]);
-      if (this.#targets.size > 0) this.#listen();
+      process.off('exit', this.#warnOfEarlyExit);
+      this.#release();
+      handlers.run();
     });
+    return pause(LAST_CALLS_MS);
   }
 
   /** It writes to stderr itself, because `process.emitWarning` waits for a next tick, which never comes. */
@@ -104,12 +119,23 @@ class ProcessSignals {
   };
 }
 
-/** The listeners of the widely used package signal-exit (versions 3 and 4) do not count, because they yield to any other. */
-function hasAppHandler(signal: NodeJS.Signals): boolean {
+/** Returns a function for each party to call. It resolves when all have called it, and `action` has then run. */
+function onceAllArrive<T>(parties: readonly T[], action: () => Promise<void>): (party: T) => Promise<void> {
+  const missing = new Set(parties);
+  let onAllArrived: () => void;
+  const done = new Promise<void>((resolve) => (onAllArrived = resolve)).then(action);
+  return (party) => {
+    missing.delete(party);
+    if (missing.size === 0) onAllArrived();
+    return done;
+  };
+}
+
+/** The listeners of the widely used package signal-exit (versions 3 and 4) end no process, because they yield to any other. */
+function countPassiveListeners(): number {
   const emitters: ({ readonly count?: number } | undefined)[] = [
     Reflect.get(process, '__signal_exit_emitter__'),
     Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
   ];
-  const passive = emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0);
-  return process.listenerCount(signal) > 1 + passive;
+  return emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0);
 }

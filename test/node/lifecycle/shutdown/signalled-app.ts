@@ -21,6 +21,8 @@ const HANDLERS: Readonly<Record<string, () => unknown>> = {
   'closes the server': () => server.close(() => process.exit(7)),
   'cleans up after the node': () => node.close().then(() => setTimeout(() => process.exit(7), 100)),
   'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
+  publishes: () => node.publish('farewells', 'bye').then(() => process.exit(7)),
+  'ends open requests': () => server.close(() => process.exit(7)).closeAllConnections(),
   'only stops its timer': () => clearInterval(timer),
 };
 const timer = setInterval(() => undefined, 60_000);
@@ -32,14 +34,7 @@ process.on('SIGTERM', removed);
 
 const node = await createNode({ server, handleSignals: true, ...JSON.parse(options) });
 process.off('SIGTERM', removed);
-if (handler === 'is younger than the node, and uses it') {
-  process.on('SIGTERM', async () => {
-    await node.publish('farewells', 'bye');
-    await node.close();
-    process.exit(7);
-  });
-}
-if (handler === 'is younger than the node, and exits at once') process.on('SIGTERM', HANDLERS['exits at once']!);
-if (handler === 'is younger than the node, and raises the signal again')
-  process.once('SIGTERM', HANDLERS['raises the signal again']!);
+if (handler === 'comes after the node') process.on('SIGTERM', HANDLERS['exits at once']!);
+if (handler === 'replaces all others') process.removeAllListeners('SIGTERM').on('SIGTERM', () => process.exit(7));
+process.stdin.on('data', () => process.exit(7)).unref();
 console.log(node.url);

@@ -42,9 +42,10 @@ for (const [handler, code] of [
   ['exits at once', 7],
   ['closes the server', 7],
   ['cleans up after the node', 7],
-  ['is younger than the node, and uses it', 7],
-  ['is younger than the node, and raises the signal again', 0],
-  ['raises the signal again', null],
+  ['publishes', 7],
+  ['comes after the node', 7],
+  ['replaces all others', 7],
+  ['raises the signal again', 0],
   ['only stops its timer', 0],
 ] as const) {
   test(`if the app's handler ${handler}, a request finishes during the handover, and the process ends`, async (t) => {
@@ -57,7 +58,7 @@ for (const [handler, code] of [
     t.is(await app.exitCode(), code, app.stderr());
     t.false(hasMember(peer, 'failed'));
     t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
-    t.is((await peer.history('farewells')).messages.length, handler.endsWith('uses it') ? 1 : 0);
+    t.is((await peer.history('farewells')).messages.length, handler === 'publishes' ? 1 : 0);
     t.notRegex(app.stderr(), /last copy|after the exit|removed handler|handleSignals/);
   });
 }
@@ -78,6 +79,15 @@ test('a request that hangs does not keep the process beyond the time limit', asy
   t.is(await app.exitCode(), 0);
 });
 
+test('a handler does not wait for a long GET, and can use a lone node', async (t) => {
+  for (const handler of ['ends open requests', 'publishes']) {
+    const app = await startApp(t, handler, { drainTimeoutMs: 600_000 });
+    await beginRequest(app.url, 'GET');
+    app.child.kill('SIGTERM');
+    t.is(await app.exitCode(), 7, app.stderr());
+  }
+});
+
 test('a second Ctrl-C ends the process', async (t) => {
   const app = await startApp(t);
   await beginRequest(app.url);
@@ -88,19 +98,21 @@ test('a second Ctrl-C ends the process', async (t) => {
   t.true(app.child.exitCode === 130 || app.child.signalCode === 'SIGINT');
 });
 
-test('a SIGINT that the app raises after its clean-up ends the process as it would without a node', async (t) => {
+test('a SIGINT that the app raises after its clean-up ends the process', async (t) => {
   const app = await startApp(t, 'raises SIGINT after a clean-up');
   app.child.kill('SIGINT');
-  await app.exitCode();
-  t.is(app.child.signalCode, 'SIGINT');
+  t.true((await app.exitCode()) === 130 || app.child.signalCode === 'SIGINT');
 });
 
 test('an exit during the shutdown takes effect at once, with a warning that names the option', async (t) => {
-  const app = await startApp(t, 'is younger than the node, and exits at once');
+  const app = await startApp(t);
+  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+  await beginRequest(app.url);
   app.child.kill('SIGTERM');
+  await until(() => hasMember(peer, 'draining'), 'the handover');
+  app.child.stdin.write('exit');
   t.is(await app.exitCode(), 7);
   t.regex(app.stderr(), /exited before `handleSignals`/);
-  t.notRegex(app.stderr(), /after the exit/);
 });
 
 test('a node whose only peer has just left waits for a successor', async (t) => {
