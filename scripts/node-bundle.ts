@@ -58,8 +58,31 @@ export async function writeNodeBundle(lib: string, separate: ReadonlySet<string>
     const { imports } = metafile.outputs[relative('.', path).replaceAll(sep, '/')]!;
     return { path, text: inFunctionScope(code, imports.filter(({ kind }) => kind === 'import-statement').length) };
   });
-  await writeFolder(outdir, [...modules, licences]);
+  const loaders = Object.entries(EXPORTS_OF_INSTALLED).map(([name, exported]) => ({
+    path: join(outdir, `installed-${name}.cjs`),
+    text: loaderOf(name, exported),
+  }));
+  await writeFolder(outdir, [...modules, ...loaders, licences]);
   await write(command, "#!/usr/bin/env node\nimport '../bundled/command.js';\n");
+}
+
+/** The names that halod imports from each package besides `default`. Node.js finds them only if a CommonJS module spells them out. */
+const EXPORTS_OF_INSTALLED = { ws: ['Receiver', 'WebSocket', 'WebSocketServer'], debug: [] };
+
+/**
+ * A module that loads the installed package. An app that sets `conditions` in esbuild bundles it too, because that option
+ * removes the condition `module`. If the package then cannot run, the copy takes its place.
+ */
+function loaderOf(name: string, exported: readonly string[]): string {
+  return `let loaded;
+try {
+  loaded = require('${name}');
+} catch (error) {
+  if (!error.message.startsWith('Dynamic require of')) throw error;
+  loaded = require('./${name}.js')${exported.length === 0 ? '.default' : ''};
+}
+${exported.map((key) => `exports.${key} = loaded.${key};`).join('\n') || 'module.exports = loaded;'}
+`;
 }
 
 /**

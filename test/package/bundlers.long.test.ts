@@ -74,12 +74,13 @@ const ESBUILD = `import { build } from ${tool(join(ROOT, 'node_modules/esbuild/l
   const all = { bundle: true, external: ${JSON.stringify(PEERS)} };
   await build({ ...all, entryPoints: ['page.js'], outdir: 'dist' });
   await build({ ...all, entryPoints: ['server.js'], platform: 'node', format: 'esm', outfile: 'dist/server.js' });
+  await build({ ...all, entryPoints: ['server.js'], platform: 'node', format: 'esm', conditions: [], outfile: 'dist/conditions.js' });
   await build({ ...all, entryPoints: ['server.js'], platform: 'node', minify: true, outfile: 'dist/server.cjs' });`;
 
 for (const [bundler, script, ...servers] of [
   ['webpack', WEBPACK, 'dist/main.cjs'],
   ['Vite', VITE, 'dist/server.js'],
-  ['esbuild', ESBUILD, 'dist/server.js', 'dist/server.cjs'],
+  ['esbuild', ESBUILD, 'dist/server.js', 'dist/conditions.js', 'dist/server.cjs'],
 ] as const) {
   testWithTools(`${bundler} builds every entry, and the bundled node serves clients and its console`, async (t) => {
     t.timeout(480_000);
