@@ -143,6 +143,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       user,
       parseJson: platform.parseJson,
       clientAgeMs,
+      hasHadList: () => this.#core.readers.hasHadList,
       readerOf: (channel) => this.#core.readers.get(channel),
     });
     this.#runtime = new Runtime(transports, getToken, (error) => this.#report(error, warnOfTokenError));

@@ -63,10 +63,10 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 32.5 kB for the client', async (t) => {
+test('a page loads less than 33 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 32_500);
+  t.true(first < 33_000);
 });
 
 for (const [what, part, bytesMax] of [

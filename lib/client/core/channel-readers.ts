@@ -115,6 +115,10 @@ export class ChannelReaders {
     return this.#readers.get(channel)?.members ?? null;
   }
 
+  get hasHadList(): boolean {
+    return this.#chosenFor !== undefined;
+  }
+
   get chosenList(): readonly string[] | undefined {
     return this.#chosenList;
   }

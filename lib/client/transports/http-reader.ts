@@ -301,7 +301,7 @@ export class HttpReader {
     const isPost = this.#mayPost && (removed.length > 0 || waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
     const url = this.#host.urlFor(path, [
       parameter,
-      ['subscriptions', this.#chosenDigest],
+      ['subscriptions', this.#chosenDigest || (this.#context.hasHadList?.() ? '-' : '')],
       ...(isPost ? [] : this.#queryOf(batch)),
     ]);
     const body = isPost ? JSON.stringify({ channels, waitMs }) : undefined;

@@ -40,6 +40,8 @@ export interface TransportContext extends HeaderOptions {
   parseJson(text: string): unknown;
   /** Milliseconds since this client was created. The node refuses it if the app has disconnected its user since then. */
   clientAgeMs(): number;
+  /** Whether a node has ever sent `subscriptions`. Absent for a publisher. */
+  hasHadList?(): boolean;
   /** The client's position in a channel, and its members. Absent for a publisher, which reads no channels. */
   readerOf?(channel: string): Pick<ChannelReader, 'knownPosition' | 'members' | 'isRemoved'> | undefined;
 }

@@ -13,8 +13,9 @@ const FRAME_CHARS_MAX = 300_000;
 
 export async function loadWebSocket(platform: Platform, options: HeaderOptions): Promise<OpenTransport> {
   const openSocket = await platform.loadSocket(options);
-  return (url, events, { clientAgeMs, parseJson, user }) => {
-    const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?age=${clientAgeMs()}`;
+  return (url, events, { clientAgeMs, hasHadList, parseJson, user }) => {
+    const query = `age=${clientAgeMs()}${hasHadList?.() ? '&subscriptions=-' : ''}`;
+    const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?${query}`;
     return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL, user), events, parseJson);
   };
 }

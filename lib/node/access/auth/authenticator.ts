@@ -37,6 +37,8 @@ export interface Credentials {
 export interface Access extends Principal {
   /** In milliseconds since 1970. */
   readonly firstConnectedAt: number;
+  /** Replaces `firstConnectedAt` in deciding where chosen channels begin. */
+  readonly chosenSince?: number;
 }
 
 const WRONG_KEY = 'the API key is wrong';

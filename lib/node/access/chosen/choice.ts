@@ -28,8 +28,13 @@ export type Stays = ReadonlyMap<string, Stay>;
 
 const EARLIER_STAY: Stay = { after: 'now', addedAt: 0 };
 
-/** As `firstConnectedAt`, for a client that resumes but does not say how old it is. */
+/** As `firstConnectedAt`, for a client that has had a list before. Any channel that is new to it was added in its time. */
 export const LONG_AGO = 0;
+
+/** Whether a client library has had a list before. Its age cannot tell, because a slow request makes a client seem younger. */
+export function hasHadList(query: URLSearchParams): boolean {
+  return Boolean(query.get('subscriptions'));
+}
 
 /** A connection or a poll. */
 export interface ChoiceFollower {
@@ -129,9 +134,8 @@ export class Choice implements ChosenGrants {
   /** Resolves once all clients follow the app's new answer, or are disconnected for lack of one. */
   async refresh(): Promise<void> {
     const question = ++this.#lastQuestion;
-    const firstConnectedAt = this.#stays === null ? this.client.firstConnectedAt : LONG_AGO;
     try {
-      await this.#cache(this.#update(question, firstConnectedAt, { notifies: false }));
+      await this.#cache(this.#update(question, this.client.firstConnectedAt, { notifies: false }));
     } catch (error) {
       if (question > this.#lastAnswered) {
         this.#lastAnswered = question;
@@ -154,7 +158,9 @@ export class Choice implements ChosenGrants {
     return answered;
   }
 
-  async #update(question: number, firstConnectedAt: number, { notifies = true } = {}): Promise<void> {
+  async #update(question: number, askerConnectedAt: number, { notifies = true } = {}): Promise<void> {
+    // the stays also serve the user's older clients
+    const firstConnectedAt = this.#stays === null ? askerConnectedAt : LONG_AGO;
     const askedAt = Date.now();
     const refreshedAt = Math.max(0, this.#ports.core.revocations.refreshedAt(this.client.user));
     const all = await this.#ports.askApp(this);

@@ -193,32 +193,32 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
 
   /**
    * Checks who the client is. `proceed` must call `admit`. If `check` or `proceed` fails, `refuse` gets the error.
-   * `firstConnectedAt` is for protocols whose clients do not send their age, and decides where chosen channels begin.
+   * `chosenSince` is as in `Access`.
    */
   protected identify(
     check: () => Access | Promise<Access>,
     proceed: (access: Access) => void,
     refuse: (refusal: HalodError) => void,
-    firstConnectedAt?: number,
+    chosenSince?: number,
   ): void {
     clearTimeout(this.#identifyTimer ?? undefined);
     this.#identifyTimer = null;
     this.context.boundary.guard(() => {
-      const access = this.context.choices.isEnabled ? this.#withChoice(check(), firstConnectedAt) : check();
+      const access = this.context.choices.isEnabled ? this.#withChoice(check(), chosenSince) : check();
       // until its token is checked, a client may send only small frames, so the next one must stay unread
       if (access instanceof Promise) this.waitFor(access, proceed, refuse, !this.context.authenticator.requiresTokens);
       else proceed(access);
     }, refuse)();
   }
 
-  async #withChoice(identified: Access | Promise<Access>, firstConnectedAt: number | undefined): Promise<Access> {
+  async #withChoice(identified: Access | Promise<Access>, chosenSince: number | undefined): Promise<Access> {
     const client = await identified;
     if (client.user === '') return client;
     this.#watchForDeparture();
     return this.#whenAppHasRoom(client.user, async () => {
       const access = this.context.choices.attachTo(client);
-      await choiceOf(access)?.ask(firstConnectedAt ?? access.firstConnectedAt);
-      return access;
+      await choiceOf(access)?.ask(chosenSince ?? access.firstConnectedAt);
+      return chosenSince === undefined ? access : { chosenSince, ...access };
     });
   }
 

@@ -73,7 +73,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   /** True from just before the session opens, which may already close the connection, until `logEnd`. */
   #mustLogEnd = false;
   /** Null unless the app chooses the user's channels. `reauthorized` resolves when `authorize` has answered after a refresh. */
-  #chosen: { readonly choice: Choice; readonly firstConnectedAt: number; reauthorized?: Promise<void> } | null = null;
+  #chosen: { readonly choice: Choice; readonly since: number; reauthorized?: Promise<void> } | null = null;
 
   constructor(context: Context, allowance: Allowance) {
     super(context.writes);
@@ -106,7 +106,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     this.#mustLogEnd = true;
     const request = { user, address, grants, firstConnectedAt, info, ...placement };
     const choice = choiceOf(access);
-    if (choice !== undefined) this.#chosen = { choice, firstConnectedAt };
+    if (choice !== undefined) this.#chosen = { choice, since: access.chosenSince ?? firstConnectedAt };
     this.#session = context.core.openSession(this, request, context.now());
     choice?.follow(this);
     context.expiry.add(this, access);
@@ -265,7 +265,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   protected subscribeToChosen(_choice: Choice): void {}
 
   #announceChoice(): void {
-    if (this.#chosen !== null) this.send(this.#chosen.choice.messageFor(this.#chosen.firstConnectedAt));
+    if (this.#chosen !== null) this.send(this.#chosen.choice.messageFor(this.#chosen.since));
   }
 
   /** The page may have subscribed to a formerly chosen channel itself, so `authorize` is asked before that ends. @throws HalodError */

@@ -9,6 +9,7 @@ import { type ClientMessage, type ClientMessageOf, type ServerMessage, SUBPROTOC
 import type { Access } from '../../access/auth/authenticator.js';
 import { credentialsFrom } from '../../access/auth/credentials.js';
 import { ComeBackLater } from '../../access/auth/hook-calls.js';
+import { hasHadList, LONG_AGO } from '../../access/chosen/choice.js';
 import { hasWriter } from '../../services/streams/writers.js';
 import { closeCodeOf, frameOf, serverFrame } from '../connections/frames.js';
 import { afterFrom, channelsFrom, isSet } from '../http/request.js';
@@ -58,6 +59,7 @@ function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: 
     /** The channels in the URL. The client is subscribed to them from `after`, without sending `subscribe`. */
     channels,
     after: afterFrom(query) ?? 'now',
+    chosenSince: hasHadList(query) ? LONG_AGO : undefined,
   };
 }
 
@@ -191,7 +193,7 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
       for (const channel of channels) this.accept({ type: 'subscribe', channel, after: startOf(channel) });
     };
     const check = () => this.context.authenticator.authenticate({ ...credentials, token, user }, upgrade.request);
-    this.identify(check, open, (refusal) => this.closeWith(refusal));
+    this.identify(check, open, (refusal) => this.closeWith(refusal), upgrade.chosenSince);
   }
 
   protected writeEntry(entry: Entry): void {

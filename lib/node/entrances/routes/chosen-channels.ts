@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http';
 import type { ServerMessage } from '../../../wire/messages.js';
 import { isStartWord } from '../../../wire/position/after.js';
 import type { Access } from '../../access/auth/authenticator.js';
-import { choiceOf, LONG_AGO } from '../../access/chosen/choice.js';
+import { choiceOf, hasHadList, LONG_AGO } from '../../access/chosen/choice.js';
 import { logIfUndecided, type ReadingContext } from '../../access/reading.js';
 import type { Target } from '../../process/net/target.js';
 import { streamStartFrom } from '../http/request.js';
@@ -29,15 +29,19 @@ export async function loadChoice(read: ReadRequest): Promise<void> {
   if (choice === undefined) return;
   const isPlain = isPlainReader(read);
   const begins = isPlain ? isStartWord(streamStartFrom(request, target.query)) : newerChoiceFor(read) !== undefined;
-  if (begins) await choice.ask(access.firstConnectedAt);
-  else await choice.askUnlessCached(isPlain ? LONG_AGO : access.firstConnectedAt);
+  if (begins) await choice.ask(chosenSince(read));
+  else await choice.askUnlessCached(isPlain ? LONG_AGO : chosenSince(read));
+}
+
+function chosenSince({ target, access }: ReadRequest): number {
+  return hasHadList(target.query) ? LONG_AGO : access.firstConnectedAt;
 }
 
 /** The message `subscriptions`, if the reader has sent the digest of another list. */
-export function newerChoiceFor({ target, access }: ReadRequest): ServerMessage | undefined {
-  const choice = choiceOf(access);
-  const digest = target.query.get('subscriptions');
-  return digest === null || digest === choice?.digest ? undefined : choice?.messageFor(access.firstConnectedAt);
+export function newerChoiceFor(read: ReadRequest): ServerMessage | undefined {
+  const choice = choiceOf(read.access);
+  const digest = read.target.query.get('subscriptions');
+  return digest === null || digest === choice?.digest ? undefined : choice?.messageFor(chosenSince(read));
 }
 
 /**

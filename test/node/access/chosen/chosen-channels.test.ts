@@ -1,8 +1,10 @@
 /** The option `subscriptions`: the app chooses the channels of its users. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect as connectTcp, createServer as createTcpServer, type Socket } from 'node:net';
+import { pipeline, Transform } from 'node:stream';
 import { json } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { Centrifuge } from 'centrifuge';
 import { Centrifuge as ProtobufCentrifuge } from 'centrifuge/build/protobuf';
@@ -44,7 +46,32 @@ async function startApp(t: ExecutionContext, count: number, options: CreateNodeO
   return { node: nodes[0]!, other, database, warnings, choose, say, refused };
 }
 
-function openClient(t: ExecutionContext, node: Node, options: ClientOptions = {}) {
+/** Forwards connections to a node. `cut` breaks them, and new ones wait until its result is called. */
+async function startNetwork(t: ExecutionContext, first: Node) {
+  let route = Promise.resolve({ node: first, delayMs: 0 });
+  const sockets = new Set<Socket>();
+  const server = createTcpServer(async (socket) => {
+    sockets.add(socket.on('error', () => undefined));
+    const { node, delayMs } = await route;
+    const { hostname, port } = new URL(node.url);
+    const delay = new Transform({ transform: (chunk, _, done) => void setTimeout(done, delayMs, null, chunk) });
+    pipeline(socket, delay, connectTcp(Number(port), hostname), socket, () => undefined);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const cut = () => {
+    for (const socket of sockets) socket.destroy();
+    let reach!: (node: Node, delayMs?: number) => void;
+    route = new Promise((resolve) => (reach = (node, delayMs = 0) => resolve({ node, delayMs })));
+    return reach;
+  };
+  t.teardown(() => {
+    cut();
+    server.close();
+  });
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, cut };
+}
+
+function openClient(t: ExecutionContext, node: Pick<Node, 'url'>, options: ClientOptions = {}) {
   const client = connect<string>(node.url, options);
   t.teardown(() => client.close());
   const [got, problems]: [string[], string[]] = [[], []];
@@ -231,7 +258,39 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     await expectOnly(t, got, 'b1', 'c1', 'c2', 'c3');
     t.regex(warnings.join(), /subscriptions failed.*the database is down/);
   });
+
+  test.serial(`over ${transport}, a young client that is slow to reconnect reads an added channel whole`, async (t) => {
+    const { node, other, choose, say } = await startApp(t, 2);
+    const network = await startNetwork(t, node);
+    const { client, got } = openClient(t, network, { transports, backoffCapMs: 50 });
+    await client.ready();
+    const reachOther = network.cut();
+    await choose('b');
+    await say('b1');
+    // the age in a request that takes this long dates the client after the refresh
+    reachOther(other, 400);
+    await expectOnly(t, got, 'b1');
+  });
 }
+
+test.serial("a new tab does not make the user's older tabs skip the start of an added channel", async (t) => {
+  const { node, database, choose, say } = await startApp(t, 1);
+  const network = await startNetwork(t, node);
+  const older = openClient(t, network, { backoffCapMs: 50 });
+  await older.client.ready();
+  const reach = network.cut();
+  database.onQuery = () => Promise.reject(new Error('the database is down'));
+  await choose('b');
+  await say('b1');
+  database.onQuery = () => undefined;
+  await pause(5);
+  const newer = openClient(t, node);
+  await newer.client.ready();
+  reach(node);
+  await say('b2');
+  await expectOnly(t, older.got, 'b1', 'b2');
+  await expectOnly(t, newer.got, 'b2');
+});
 
 test.serial('a refresh that ends a subscription which the app never chose is an error', async (t) => {
   let isAllowed = true;
