@@ -45,6 +45,11 @@ const OWN_HANDLER_MS = 1_000;
  * overlap with those of the new group.
  */
 const CREATE_AGAIN_MS = 5_000;
+/**
+ * A node counts `lookback` from a request's arrival, so a worker that recreates its group adds this much for the way.
+ * That repeats no jobs, because a group never begins before its deletion or the cluster's start.
+ */
+const TRANSIT_MS = 2_000;
 /** A failing call is reported after this many failures or this much time. Shorter trouble is normal when a node leaves. */
 const REPORT_AFTER = { failures: 5, ms: 8_000 } as const;
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -64,7 +69,7 @@ export class Consumer {
   #isTicking = false;
   /** When the event loop last resumed after being blocked. Delays before this time are not blamed on the nodes. */
   #unblockedAt = 0;
-  /** A group that has to be created begins at this time: the start of the worker, or of the last call that found the group. */
+  /** A group that has to be created begins at this time: the start of the worker, or before the last call that found the group. */
   #newGroupBeginsAt = performance.now();
   #isClosing = false;
   /** The callbacks that wake the pending calls of `#until`. */
@@ -142,7 +147,7 @@ export class Consumer {
   async #notingGroup<T>(call: Promise<T>): Promise<T> {
     const beganAt = performance.now();
     const answer = await call;
-    this.#newGroupBeginsAt = beganAt;
+    this.#newGroupBeginsAt = beganAt - TRANSIT_MS;
     return answer;
   }
 

@@ -17,6 +17,8 @@ from ._retries import Backoff, logger
 _WORK_ANSWER_S = 2
 # While a group's owner is silent, its leases do not run out. Another node takes over within this time.
 FAILOVER_S = 10
+# A node counts `lookback` from a request's arrival, so a worker that recreates its group adds this much for the way.
+_TRANSIT_S = 2
 # A call is reported once it has failed this often or for this long. Less is normal when a node leaves.
 _FAILURES_TO_REPORT = 5
 _REPORT_AFTER_S = 8
@@ -28,7 +30,7 @@ class GroupLink:
     def __init__(self, nodes: Nodes, name: str, report: Callable[[Exception], object]) -> None:
         self._nodes, self._path, self._report = nodes, f"/v1/groups/{quote(name, safe='')}", report
         self._silences: dict[str, int] = {}
-        # a group that has to be created begins at this time: the start of the worker, or of the last call that found the group
+        # a group that has to be created begins at this time: the start of the worker, or before the last call that found the group
         self._new_group_begins_at = time.monotonic()
 
     def call(self, action: str, body: dict[str, Any], looks_back: bool = True) -> Any:
@@ -43,7 +45,7 @@ class GroupLink:
             answer = complete(self._nodes.call("POST" if action else "PUT", url + self._path + action, timeout, fields))
             self._silences[action] = 0
             if action in ("", "/next"):
-                self._new_group_begins_at = began_at
+                self._new_group_begins_at = began_at - _TRANSIT_S
             return answer
         except BROKEN as error:
             reason = f"no node answers at {url}: {error}"

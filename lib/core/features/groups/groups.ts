@@ -81,7 +81,11 @@ export class Groups {
       ...attemptSettingsOf(retries),
     };
     // what precedes a deletion was handled or given up, and a read from before the cluster's start would get a gap
-    const earliest = Math.max(since ?? present.stamp, storage.deletedAt, this.#parts.clock.beganAt * STAMPS_PER_MS);
+    const earliest = Math.max(
+      since ?? present.stamp,
+      storage.beforeDeletion,
+      this.#parts.clock.beganAt * STAMPS_PER_MS,
+    );
     const after = earliest < present.stamp ? placeAfter(earliest) : present;
     const running = this.#groups.get(group);
     const isRunning = running?.isCurrent;

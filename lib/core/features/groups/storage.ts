@@ -8,7 +8,7 @@
 
 import type { WhenFull } from '../../../wire/client/groups.js';
 import type { AppendResult } from '../../../wire/entry/entry.js';
-import { newEntry } from '../../../wire/entry/entry-bytes.js';
+import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { stampOfVersion, versionOf } from '../../../wire/entry/entry-head.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { placeAfter } from '../../../wire/position/pattern-position.js';
@@ -77,17 +77,17 @@ export class GroupStorage {
     return settings === null || ledger === null ? null : { settings, ledger };
   }
 
-  /** For a group that does not exist: the stamp of its deletion, or 0 if none is remembered. */
-  get deletedAt(): number {
+  /** For a group that does not exist: a stamp just before its deletion, or 0 if none is remembered. */
+  get beforeDeletion(): number {
     const hold = this.#parts.channels.store.holds.byGroup.get(this.#group);
-    return this.#newestOf('settings')?.stamp ?? (hold?.mode === 'deleted' ? hold.version : 0);
+    return beforeMillisecondOf(this.#newestOf('settings')?.stamp ?? (hold?.mode === 'deleted' ? hold.version : 0));
   }
 
   /** A provisional ledger also loses against an earlier deletion of its group. The new group then begins at that deletion. */
   #ledgerSinceDeletion(): SavedLedger | null {
     const [settings, ledger] = [this.#newestOf('settings'), this.#newestOf('ledger')];
     if (!isShown(settings) || ledger === undefined || isShown(ledger)) return null;
-    return ledger.stamp < settings!.stamp ? emptyLedger(placeAfter(ledger.stamp)) : null;
+    return ledger.stamp < settings!.stamp ? emptyLedger(placeAfter(beforeMillisecondOf(ledger.stamp))) : null;
   }
 
   /** After the lone period, gives a provisional ledger a usual version, so that it wins against those of later periods. */
@@ -139,4 +139,9 @@ export class GroupStorage {
     }
     core.requestFlush();
   }
+}
+
+/** Within a millisecond each slot counts its own stamps, so a job that follows a deletion can have the lower one. */
+function beforeMillisecondOf(stamp: number): number {
+  return Math.max(0, stamp - (stamp % STAMPS_PER_MS) - 1);
 }

@@ -39,6 +39,7 @@ async function entranceTo(t: ExecutionContext, node: Node) {
     losesBatches: false,
     proxyErrors: [] as number[],
     renewalsToFail: 0,
+    putDelayMs: 0,
   };
   const server = createServer(async (request, response) => {
     const { url = '', method = '' } = request;
@@ -47,6 +48,7 @@ async function entranceTo(t: ExecutionContext, node: Node) {
     if (url.endsWith('/renew') && entrance.renewalsToFail-- > 0) return response.writeHead(502).end();
     const code = url.endsWith('/next') && entrance.proxyErrors.shift();
     if (code) return response.writeHead(code, headers).end(JSON.stringify({ error: { code, message: 'no backend' } }));
+    if (method === 'PUT') await pause(entrance.putDelayMs);
     const reply = await text(request)
       .then((body) => call(node, url, { method, headers, body }))
       .catch(() => null);
@@ -234,10 +236,11 @@ for (const [language, kind, testOfKind] of [
   testOfKind(
     `${language}: a recreated group has its settings, and the jobs that came while it was gone`,
     async (t: ExecutionContext) => {
-      const { node, send, sendLong, finish, start, hears } = await stage(t, kind);
+      const { node, first, send, sendLong, finish, start, hears } = await stage(t, kind);
       await sendLong('a1');
       const said = start({ concurrency: 1, lease: 300, attempts: 7, backoff: 0.5 });
       await hears(said, 'a1#1');
+      first.putDelayMs = 300;
       await call(node, PATH, { method: 'DELETE' });
       await send('a2');
       await finish('a1');
@@ -247,6 +250,17 @@ for (const [language, kind, testOfKind] of [
     },
   );
 }
+
+test.serial('a recreated group gets a job from the millisecond of its deletion', async (t) => {
+  const { node, put, send } = await stage(t, overHttp);
+  for (let round = 0; round < 200; round++) {
+    await call(node, PATH, { method: 'DELETE' });
+    const { id } = await send(`a${round}`);
+    await put({ ...JOBS, lookback: 60 });
+    const { body } = await call(node, `${PATH}/next`, { method: 'POST', headers, body: '{"wait":1}' });
+    t.is(body.messages.at(-1)?.id, id);
+  }
+});
 
 test.serial(
   'a blocked event loop keeps its job despite failed renewals and a preloaded module, and blames no node',
