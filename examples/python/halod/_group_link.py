@@ -30,7 +30,7 @@ class GroupLink:
     def __init__(self, nodes: Nodes, name: str, report: Callable[[Exception], object]) -> None:
         self._nodes, self._path, self._report = nodes, f"/v1/groups/{quote(name, safe='')}", report
         self._silences: dict[str, int] = {}
-        # a group that has to be created begins at this time: the start of the worker, or before the last call that found the group
+        # a new group begins at this time: the start of the worker, or before the last call that found the group
         self._new_group_begins_at = time.monotonic()
 
     def call(self, action: str, body: dict[str, Any], looks_back: bool = True) -> Any:
