@@ -99,6 +99,8 @@ export class TestSocket {
   readonly frames: { readonly data: Buffer; readonly isBinary: boolean }[] = [];
   closed: { readonly code: number; readonly reason: string } | undefined;
   failure: string | undefined;
+  /** A socket may open and close between two looks at its state. */
+  #hasOpened = false;
   readonly #decode: (data: Buffer) => ServerMessage | ServerMessage[];
 
   constructor(
@@ -109,6 +111,9 @@ export class TestSocket {
   ) {
     this.#decode = options.decode ?? ((data) => JSON.parse(data.toString()));
     this.ws = new WebSocket(url.replace(/^http/, 'ws'), protocols, { headers: options.headers ?? {} });
+    this.ws.on('open', () => {
+      this.#hasOpened = true;
+    });
     this.ws.on('message', (data: RawData, isBinary: boolean) => {
       this.frames.push({ data: data as Buffer, isBinary });
       this.received.push(...[this.#decode(data as Buffer)].flat());
@@ -123,7 +128,7 @@ export class TestSocket {
   }
 
   async opened(): Promise<this> {
-    await until(() => this.ws.readyState === WebSocket.OPEN || this.failure !== undefined, 'the WebSocket to open');
+    await until(() => this.#hasOpened || this.failure !== undefined, 'the WebSocket to open');
     if (this.failure !== undefined) throw new Error(this.failure);
     return this;
   }
