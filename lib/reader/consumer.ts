@@ -47,7 +47,7 @@ const OWN_HANDLER_MS = 1_000;
 const CREATE_AGAIN_MS = 5_000;
 /**
  * A node counts `lookback` from a request's arrival, so a worker that recreates its group adds this much for the way.
- * That repeats no jobs, because a group never begins before its deletion or the cluster's start.
+ * The node cuts off the excess at the millisecond of the group's deletion, or at the cluster's start.
  */
 const TRANSIT_MS = 2_000;
 /** A failing call is reported after this many failures or this much time. Shorter trouble is normal when a node leaves. */
