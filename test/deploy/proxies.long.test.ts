@@ -71,12 +71,13 @@ for (const proxy of [NGINX, CADDY]) {
       const publish = async (): Promise<void> => {
         const id = `m${ids.length}`;
         ids.push(id);
-        // a proxy answers 502 to a publish that reached the node just when it stopped
-        for (
-          let left = 10_000;
-          (await post(site, '/v1/publish', { channel: 'room:1', data: 'hi', id })).status !== 200;
-        )
-          if (left-- === 0) throw new Error(`${id} is refused every time`);
+        const statuses: number[] = [];
+        while (statuses.at(-1) !== 200) {
+          statuses.push((await post(site, '/v1/publish', { channel: 'room:1', data: 'hi', id })).status);
+          // a proxy may answer 502 if it has chosen the node that stopped, but it must go on choosing the others
+          if (statuses.filter((status) => status === 502).length > 100 || statuses.length > 10_000)
+            throw new Error(`${id} is refused every time, last with ${statuses.at(-1)}`);
+        }
       };
       let isGone = false;
       const closed = nodes[2]!.close().then(() => {
@@ -85,7 +86,7 @@ for (const proxy of [NGINX, CADDY]) {
       while (!isGone && ids.length < MESSAGES_MAX) await Promise.all([publish(), publish(), publish(), publish()]);
       await closed;
       // the port of the node is closed now, so the proxy must choose another node
-      for (let i = 0; i < 20; i++) await publish();
+      for (let i = 0; i < 20; i++) await Promise.all([publish(), publish(), publish(), publish()]);
       const { messages } = await readChannel(site, 'room:1');
       t.deepEqual(messages.map(({ id }) => id).sort(), ids.sort());
     },
