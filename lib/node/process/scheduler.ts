@@ -10,6 +10,7 @@
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { SLICE_MS, type Slices, type Work } from '../../core/runtime/slices.js';
 import { StallClock } from '../../core/runtime/stall-clock.js';
+import { monotonicNow } from './monotonic-clock.js';
 import { AcceptRun } from './net/accept-run.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -41,7 +42,7 @@ export class Scheduler {
     flush: () => number,
     tick: (now: number) => void,
     onStall: (stalledMs: number) => void,
-    now: () => number = () => performance.now(),
+    now: () => number = monotonicNow,
   ) {
     this.now = now;
     this.#flush = flush;

@@ -6,6 +6,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { type Waiter, WaitingLine } from '../../../core/clients/session/waiting-line.js';
+import { monotonicNow } from '../monotonic-clock.js';
 import { AcceptRun, cpuMs } from './accept-run.js';
 
 /**
@@ -25,7 +26,7 @@ export class NewConnections {
   readonly #onArrival: () => void;
   /** Arrivals of this turn. They join the line at its end, so that the next turn can read whether their clients have left. */
   #arrived: Newcomer[] = [];
-  readonly #acceptRun = new AcceptRun(() => performance.now());
+  readonly #acceptRun = new AcceptRun(monotonicNow);
   /** Null while no connection waits. */
   #cpuMsBeforeTurn: number | null = null;
 
@@ -58,7 +59,7 @@ export class NewConnections {
   };
 
   #serveNext(): void {
-    const newcomer = this.line.take(performance.now());
+    const newcomer = this.line.take(monotonicNow());
     if (newcomer === undefined) return this.#endTurn();
     newcomer.socket.off('end', newcomer.onGone).off('close', newcomer.onGone);
     // a socket that was closed in this turn has not emitted `close` yet
@@ -68,13 +69,13 @@ export class NewConnections {
   }
 
   readonly #onServed = (): void => {
-    this.line.onServed(performance.now());
+    this.line.onServed(monotonicNow());
     if (cpuMs() - this.#cpuMsBeforeTurn! < TURN_CPU_MS) this.#serveNext();
     else this.#endTurn();
   };
 
   #endTurn(): void {
-    const now = performance.now();
+    const now = monotonicNow();
     for (const newcomer of this.#arrived) if (!newcomer.socket.destroyed) this.line.add(newcomer, newcomer, now);
     this.#arrived = [];
     this.#cpuMsBeforeTurn = this.line.size === 0 ? null : cpuMs();
