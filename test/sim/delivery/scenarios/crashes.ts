@@ -39,6 +39,22 @@ const HTTP_CLIENT: ClientPlan = {
   withoutLibrary: 'redirected',
 };
 
+const SUSPENDED_MS = 120_000;
+
+/** Suspends a cluster of three, and perhaps its clients. The last node wakes `lateMs` after the others. */
+function suspension(name: string, hosts: number, lateMs: number): ScriptedScenario {
+  const wakesAt = AT + SUSPENDED_MS;
+  const faults = Array.from({ length: hosts }, (_, host) => stall(AT, host, SUSPENDED_MS + (host === 2 ? lateMs : 0)));
+  return {
+    name,
+    scenario: setup(`suspended-${hosts}-${lateMs}`, { nodes: 3, faults, faultsEndAt: wakesAt + 12_000 }),
+    check: (_, history) => {
+      const silent = longestSilence(history, wakesAt, wakesAt + 10_000);
+      return silent < 3_000 ? undefined : `after waking, nothing was acknowledged for ${silent.toFixed(0)} ms`;
+    },
+  };
+}
+
 export const CRASHES: readonly ScriptedScenario[] = [
   {
     name: 'the owner is killed',
@@ -138,6 +154,9 @@ export const CRASHES: readonly ScriptedScenario[] = [
       return silent < 1_500 ? undefined : `acknowledgements stopped for ${silent.toFixed(0)} ms`;
     },
   },
+  suspension('all nodes are suspended for two minutes, while their clients keep trying', 3, 0),
+  suspension('all nodes and clients are suspended for two minutes', 3 + CLIENTS.length, 0),
+  suspension('all nodes are suspended for two minutes, and one of them for five seconds more', 3, 5_000),
   {
     name: 'all nodes are drained and restarted one after the other',
     scenario: setup('rolling', {
