@@ -45,7 +45,9 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   const { slots, copies, iteration } = cluster;
   const processOf = ({ url, generation = 0 }: ClusterNode) => ({ url, generation });
   const members = cluster.nodes.map((node) => ({ state: node.state, record: processOf(node) }));
-  const isReplaced = (node: ClusterNode): boolean => node.state === 'failed' && hasSuccessor(processOf(node), members);
+  // nodes of earlier releases do not say which members were replaced
+  const isReplaced = (node: ClusterNode): boolean =>
+    node.replaced ?? (node.state === 'failed' && hasSuccessor(processOf(node), members));
   // choose colours before nodes are left out, so that they are the same as in `shareBar`
   const nodes = cluster.nodes
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))

@@ -43,13 +43,8 @@ function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<Health
   }
 }
 
-/** Follows the rule of the nodes, in membership/successor.ts. */
 function failedAndNotReplaced(nodes: ClusterInfo['nodes']): ClusterInfo['nodes'] {
-  return nodes.filter(({ state, url, generation }) => {
-    if (state !== 'failed') return false;
-    const atUrl = nodes.filter((other) => isLive(other) && other.url === url);
-    return !(atUrl.length === 1 && atUrl[0]!.generation > generation);
-  });
+  return nodes.filter(({ state, replaced }) => state === 'failed' && !replaced);
 }
 
 function openAccess({ accessWarnings = [] }: ClusterInfo): HealthNote[] {

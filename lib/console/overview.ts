@@ -3,7 +3,7 @@ import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import type { Trends, UserList } from '../wire/client/inspection.js';
 import { get } from './api.js';
 import { openCharts, samplesWantedAfter } from './charts.js';
-import { countOf, isLive } from './cluster.js';
+import { countOf, describeCopies, isLive } from './cluster.js';
 import { type Content, element, formatNumber, link, nodeElement, numeric, show, table } from './text.js';
 import { incidentTable, type OpenView, showMissingNodes } from './view.js';
 
@@ -28,14 +28,15 @@ export const openOverview: OpenView = (_, signal) => {
   };
 };
 
-function showNodes({ nodes, slots, copies, iteration, self, wanted }: ClusterInfo): void {
+function showNodes(cluster: ClusterInfo): void {
+  const { nodes, slots, iteration, self, wanted } = cluster;
   // nodes get their colours in the order of their start, as in the demo
   const members = nodes
     .toSorted((a, b) => a.generation - b.generation)
     .map((node, index) => ({ node, colour: `var(--node-${index % COLOURS})` }))
-    .filter(({ node }) => node.state !== 'left');
+    .filter(({ node }) => node.state !== 'left' && !node.replaced);
   const rows = members.map(({ node, colour }) => rowOf(node, colour, slots, node.id === self));
-  show('table', `${countOf(slots, 'slot')}, each on ${countOf(copies, 'node')} · table ${iteration}`);
+  show('table', `${countOf(slots, 'slot')}, each on ${describeCopies(cluster)} · table ${iteration}`);
   show('wanted', `${countOf(wanted.nodes, 'node')} wanted: ${wanted.why}`);
   show('bar', ...members.map(({ node, colour }) => swatch(colour, percentOf(node.slots, slots))));
   show('nodes', table(['node', 'state', 'address', ...numeric('slots', 'clients', 'weight', 'zone', 'version')], rows));

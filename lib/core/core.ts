@@ -497,7 +497,7 @@ export class Core {
 
   cluster(): ClusterInfo {
     const { membership, channels } = this.#parts.options;
-    return this.#parts.directory.cluster({
+    const figures = {
       cluster: membership.cluster,
       copies: channels.copies,
       acks: channels.acks,
@@ -505,7 +505,8 @@ export class Core {
       historyBytes: this.channels.store.bytes,
       connections: this.sessions.admitted.size,
       wanted: this.#parts.load.wanted(this.#parts.directory.stayingNodes()),
-    });
+    };
+    return this.#parts.directory.cluster(figures, (id) => this.channels.health.isReplaced(id));
   }
 
   #loadMessage(now: number): ReturnType<CoreCallbacks['loadMessage']> {

@@ -74,7 +74,7 @@ test('status and metrics say how many nodes are wanted', async (t) => {
   // two of three nodes would be new, so about 67 % of the slots and clients would move to them
   t.regex(
     stdout,
-    /^3 nodes wanted: each message is kept on 3 nodes, and the load needs no more; the change moves about 67 %/m,
+    /^3 nodes wanted: each message should be kept on 3 nodes, and the load needs no more; the change moves about 67 %/m,
   );
   const metrics = await (await fetch(`${node.url}/metrics`)).text();
   t.regex(metrics, /^halod_nodes_wanted 3$/m);

@@ -4,9 +4,10 @@ import { createServer, request as forward, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
+import { freePort } from '../../bench/harness/servers.js';
 import { createNode, createToken } from '../../lib/index.js';
 import { testWithChromium } from '../needs.js';
-import { call, startCluster, startNode, TestSocket } from '../node/running.js';
+import { call, startCluster, startNode, TestSocket, until } from '../node/running.js';
 import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium.js';
 
 const HTML = '<img src=x onerror=alert(1)>';
@@ -38,6 +39,20 @@ testWithChromium('the overview charts the cluster without the internet, and mark
   await page.locator('#marks', { hasText: `${first!.id} failed` }).waitFor();
   await second!.close({ drain: false });
   await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
+});
+
+testWithChromium('the overview of two nodes gives one number of copies, and lists a restarted node once', async (t) => {
+  const first = await startNode(t, { console: true });
+  const options = { port: await freePort(), seeds: [first.url] };
+  const crashed = await startNode(t, options);
+  await crashed.close({ drain: false });
+  await until(() => first.core.membership.get(crashed.id)?.state === 'failed', 'the failure');
+  const restarted = await startNode(t, options);
+  const { page } = await open(t, `${first.url}/console`);
+  await page.locator('#health', { hasText: 'Only 2 of 3 copies' }).waitFor();
+  await page.locator('#table', { hasText: 'each on 2 nodes instead of 3' }).waitFor();
+  await page.locator('#nodes', { hasText: restarted.id, hasNotText: crashed.id }).waitFor();
+  t.pass();
 });
 
 testWithChromium('a tab shows the groups of workers, and their lag', async (t) => {

@@ -31,6 +31,8 @@ export interface NodeInfo {
   readonly version: string;
   /** Its option `deployment`, if it has one. A long name is shortened to 16 characters. */
   readonly deployment?: string;
+  /** It has failed, and a later node has taken its place at the same URL. */
+  readonly replaced?: true;
 }
 
 /** The cluster as one node sees it. This is the response of `GET /v1/cluster`. */

@@ -98,7 +98,7 @@ export class Directory {
     return { channel, slot, iteration: table.iteration, owner, copies };
   }
 
-  cluster({ connections, ...figures }: OwnFigures): ClusterInfo {
+  cluster({ connections, ...figures }: OwnFigures, isReplaced: (id: NodeId) => boolean): ClusterInfo {
     const { table } = this.#placement;
     const { self } = this.#membership;
     const members = this.#membership.members();
@@ -127,6 +127,7 @@ export class Directory {
         connections: id === self.id ? connections : this.#network.connectionsOf(id),
         version: releaseOf(record),
         ...(deploymentOf(record) !== '' && { deployment: deploymentOf(record) }),
+        ...(state === 'failed' && isReplaced(id) && { replaced: true as const }),
       })),
       owners,
     };

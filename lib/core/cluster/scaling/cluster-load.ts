@@ -95,7 +95,7 @@ export class ClusterLoad {
     const why =
       nodes === needed
         ? explain(finding, this.#copies)
-        : `each message is kept on ${nodes} nodes, and the load needs no more`;
+        : `each message should be kept on ${nodes} nodes, and the load needs no more`;
     return { nodes, why, load, moves: Math.abs(nodes - live.length) / Math.max(nodes, live.length) };
   }
 

@@ -258,7 +258,7 @@ export class Metrics {
       for (const [name, , read] of GAUGES) gauges.get(name)!.set(read(this.#context, cluster));
       members.reset();
       for (const { id, state } of cluster.nodes)
-        members.inc({ state: state === 'failed' && core.membership.isReplaced(id) ? 'replaced' : state });
+        members.inc({ state: state === 'failed' && core.channels.health.isReplaced(id) ? 'replaced' : state });
     };
     return registry;
   }

@@ -129,6 +129,7 @@ export const NODE = object({
   connections: described({ type: 'integer' }, 'Its client connections, or -1 if that is not known yet'),
   version: described(TEXT, 'The release of halod that it runs'),
   'deployment?': described(TEXT, 'The label of its deployment, shortened to 16 characters'),
+  'replaced?': described({ type: 'boolean' }, 'It has failed, and a later node has taken its place at the same URL'),
 });
 export const REVOKED_FIELDS = {
   nodes: described(COUNT, 'The number of nodes that have applied the call'),
