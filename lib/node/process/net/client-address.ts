@@ -31,7 +31,7 @@ export class ClientAddresses {
     let address = normalized(request.socket.remoteAddress ?? '');
     const header = request.headers['x-forwarded-for'];
     if (typeof header !== 'string') return quotaNameOf(address);
-    if (!this.#proxies.has(address)) this.#warnOfProxy(address);
+    if (!this.#proxies.has(address)) this.#warnOfProxy(address, header);
     else {
       // each proxy appends the address of its client, so go back from the end while the addresses are trusted proxies
       for (const hop of header.split(',').reverse()) {
@@ -56,9 +56,19 @@ export class ClientAddresses {
     );
   }
 
-  /** Warns about a private proxy that `--trust-proxy` does not name, because its clients have no limits by address. */
-  #warnOfProxy(address: string): void {
+  /**
+   * Warns about a private proxy that `--trust-proxy` does not name, because its clients have no limits by address. Local
+   * clients, such as those of a development server's proxy, would have none anyway.
+   */
+  #warnOfProxy(address: string, forwardedFor: string): void {
     if (this.#hasWarned || !UNLIMITED.has(address)) return;
+    if (
+      forwardedFor
+        .split(',')
+        .map(addressIn)
+        .every((hop) => hop === '' || UNLIMITED.has(hop))
+    )
+      return;
     this.#hasWarned = true;
     this.#warn(`there seems to be a proxy at ${address}; add --trust-proxy ${address} to limit its clients by address`);
   }

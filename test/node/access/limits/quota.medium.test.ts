@@ -168,6 +168,12 @@ test('the operator is warned once of a private proxy missing from --trust-proxy,
   t.regex(warnings[0]!, /--trust-proxy 10\.0\.0\.2 /);
 });
 
+test('the operator is not warned of a proxy that forwards only local clients, as that of a development server does', (t) => {
+  const clients = new ClientAddresses([], (text) => t.fail(text));
+  for (const client of ['127.0.0.1', '::1', '192.168.1.7, 127.0.0.1'])
+    t.is(clients.of({ socket: { remoteAddress: '127.0.0.1' } as never, headers: { 'x-forwarded-for': client } }), '');
+});
+
 test('the operator is warned once if the clients of a public proxy reach a limit together', (t) => {
   const options = { ...DEFAULTS, trustProxy: ['private'], addressConnections: 1, addressMessageRate: 1 };
   for (const limit of ['connections', 'messages']) {
