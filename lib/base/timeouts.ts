@@ -111,6 +111,10 @@ export const TIMEOUTS = {
   lastAnswersMs: 5_000,
   /** A stopping node sends its last webhooks until this long after `--drain-timeout`. */
   lastWebhooksMs: 9_000,
+
+  // the log
+  /** What also happens at an ordinary start or deploy, such as a seed that does not answer, is a warning only after this time. */
+  lastingMs: 20_000,
 } as const;
 
 /**

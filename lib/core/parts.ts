@@ -235,6 +235,7 @@ export class Parts implements DeliveryParts {
       onReadable: core.onReadable,
       log: (topic, text) => ports.log(topic, text),
       warn: (text) => ports.warn?.(text),
+      notice: (text) => ports.notice?.(text),
     };
   }
 }

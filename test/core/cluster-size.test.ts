@@ -1,5 +1,7 @@
 /** By default, only a cluster of one or two nodes acknowledges a message that has a single copy. */
+
 import test from 'ava';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 function clusterOf(count: number): TestCluster {
@@ -97,7 +99,9 @@ function drain(cluster: TestCluster, node: TestNode): void {
   cluster.kill(node);
 }
 
+/** Counts them once the present state has lasted. */
 function countWarnings(cluster: TestCluster): number {
+  cluster.run(TIMEOUTS.lastingMs + 5_000);
   return cluster.nodes.flatMap(({ warnings }) => warnings).filter((text) => text.includes('a single copy')).length;
 }
 
@@ -119,6 +123,7 @@ test('the warning of single copies comes once for each failure', (t) => {
   const cluster = clusterOf(2);
   for (const count of [1, 2]) {
     crash(cluster, cluster.nodes[1]!);
+    t.is(countWarnings(cluster), count);
     cluster.restart(cluster.nodes[1]!);
     cluster.runUntil(() => cluster.agreed(2), 20_000);
     t.is(countWarnings(cluster), count);

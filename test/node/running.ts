@@ -1,6 +1,8 @@
 /** Starts real nodes on free ports of the loopback interface, and provides simple clients for them. */
+
 import type { ExecutionContext } from 'ava';
 import { type RawData, WebSocket } from 'ws';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { createNode } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
@@ -11,6 +13,8 @@ import type { ServerMessage } from '../../lib/wire/messages.js';
  * shorter than a long poll or a default lease, so that tests notice if something waits for the end of those.
  */
 const TIMEOUT_MS = 20_000;
+/** Maximum wait for a warning that a node gives only once a problem has lasted. */
+export const LASTING_TIMEOUT_MS = TIMEOUTS.lastingMs + 2 * TIMEOUT_MS;
 /** A longer pause between two checks was a stall of this process, and counts only this much towards a timeout. */
 const COUNTED_PAUSE_MS_MAX = 100;
 

@@ -47,6 +47,13 @@ export class StartReporter {
     if (!this.#json || isAlarm || !this.#serving) noteWithTime(`${noteColour('yellow', 'warning')} ${escaped(text)}`);
   }
 
+  /** Like a warning, it goes to stderr before the ready line, because it may say why that is late. */
+  reportNotice(text: string): void {
+    if (this.#isSilent) return;
+    if (this.#json) this.#log((time) => printJson({ event: 'notice', message: text, time }));
+    if (!this.#json || !this.#serving) noteWithTime(escaped(text));
+  }
+
   reportMember({ id, url, from, to, because }: MemberTransition): void {
     const previous = from ?? 'new';
     this.#log((time) => {

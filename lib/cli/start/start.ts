@@ -51,6 +51,7 @@ async function runNode({ options: given, json, warnings }: ResolvedOptions, sour
       onRefused: (refusal) => fail(refusalError(refusal)),
       onMemberChange: (change) => reporter.reportMember(change),
       onAdminAct: (act) => reporter.reportAct(act),
+      onNotice: (text) => reporter.reportNotice(text),
       takeReloadable: (parts) => {
         reloadable = parts;
       },

@@ -113,4 +113,6 @@ export interface NodePorts {
   log(topic: string, text: string): void;
   /** Something needs the operator's attention. */
   warn?(text: string): void;
+  /** Logs an event that is worth knowing, but needs no action. */
+  notice?(text: string): void;
 }

@@ -25,6 +25,7 @@ import { Takeover } from './owner/takeover.js';
 import type { ChannelsPorts, JournalDamage, LivePeer, Restored } from './ports.js';
 import { Delivery } from './replication/commits.js';
 import { Copies, ROLE } from './replication/copies.js';
+import { FaultWarnings } from './replication/fault-warnings.js';
 import { FormerSlots } from './replication/former-slots.js';
 import { Lease } from './replication/lease.js';
 import { NO_REQUEST, type Peer } from './replication/peer.js';
@@ -63,9 +64,6 @@ const WITHDRAWN_WARNING =
   'this node keeps stalling, so it leaves its channels to the others until it runs steadily; check its CPU limit and swapping';
 const SLOW_DISK_WARNING =
   'writes to the disk block this node most of the time, so it leaves its channels to the others until the disk recovers; check the disk';
-const LEASE_LOST_WARNING =
-  'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
-  'check its load and the network, and use --preset wan for long round trips';
 
 export class Channels {
   /** Everything that is held. Other parts of the core only read it. */
@@ -102,16 +100,18 @@ export class Channels {
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
     this.copies = new Copies(options, self, ports);
+    const faultWarnings = new FaultWarnings(options, this.copies, ports);
     this.withdrawal = new Withdrawal(options, this.copies, { ...ports, health: () => this.health });
     this.lease = new Lease(this.copies, options.leaseMs, {
       onLapsed: () => {
         this.#delivery.onLeaseLapsed();
         this.#workRelease.expectLateEntries(ports.slices.now);
       },
-      onLost: () => {
+      onLost: (now) => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
-        if (this.copies.isMember && !this.lease.isWithdrawnForDisk) ports.warn?.(LEASE_LOST_WARNING);
+        if (this.copies.isMember && !this.lease.isWithdrawnForDisk)
+          faultWarnings.onLeaseLost({ followsStall: this.lease.followsStall(now) }, now);
       },
       onRegained: (now) => this.#takeover.pauseAndAskAgain(now),
       onWithdrawalChange: (isWithdrawn, now) => {

@@ -97,6 +97,8 @@ export interface ChannelsPorts extends PeerFacts {
   onReadable?(): void;
   log(topic: string, text: string): void;
   warn?(text: string): void;
+  /** Logs an event that is worth knowing, but needs no action. */
+  notice?(text: string): void;
 }
 
 /**

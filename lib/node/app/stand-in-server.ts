@@ -5,6 +5,7 @@
 import { EventEmitter } from 'node:events';
 import { type IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
 import { endWithTimeout } from '../entrances/http/respond.js';
 import { type AppServer, hasTls } from '../entrances/server/embedding.js';
@@ -14,8 +15,6 @@ import { listeningServers, mayHideServers, pendingResponses, probe, watchServers
 
 /** For a lone node on a Unix socket, as under `nuxt dev`. It needs a URL, although no other node will use that. */
 const NO_ADDRESS: AddressInfo = { address: '127.0.0.1', family: 'IPv4', port: 0 };
-/** After this time, a node that may have missed its server says so. */
-const HIDDEN_SERVER_WARNING_MS = 3_000;
 
 export class StandInServer extends Server {
   readonly #path: string;
@@ -69,7 +68,7 @@ export class StandInServer extends Server {
       ? `to start it at once, let the server accept connections at localhost:${port}`
       : 'to start it at once, set PORT or give sharedNode `port`';
     const text = `sharedNode has found no server yet; if yours already listens, the node starts with its first request; ${advice}`;
-    setTimeout(() => isWaiting() && warn(text), HIDDEN_SERVER_WARNING_MS).unref();
+    setTimeout(() => isWaiting() && warn(text), TIMEOUTS.lastingMs).unref();
   }
 
   /** Gives the path back to the app. */

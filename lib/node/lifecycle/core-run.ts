@@ -54,6 +54,8 @@ export class CoreRun {
     const self = localNode(options, identity, url, opened.linkSecrets);
     this.#linkWarnings = new LinkWarnings(self, options.bootstrap, parts.sharesPort, {
       core: () => this.core,
+      now: parts.scheduler.now,
+      notice: parts.notice,
       warn: (text, key) => parts.warnings.warn(text, key),
       onRefused: (refusal) => parts.starter.onRefused?.(refusal),
     });
@@ -80,8 +82,8 @@ export class CoreRun {
     silentWriters.start();
   }
 
-  warnIfWaiting(): void {
-    this.#linkWarnings.warnIfWaiting(this.opened.disk.ports.savedMembership?.read() ?? null);
+  reportIfWaiting(level: 'notice' | 'warning'): void {
+    this.#linkWarnings.reportIfWaiting(level, this.opened.disk.ports.savedMembership?.read() ?? null);
   }
 
   stopPeers(): void {
@@ -176,6 +178,7 @@ export class CoreRun {
       inspect: (question) => answerQuestion(question, context, (error) => boundary.handleError(error)),
       log,
       warn: (text) => warnings.warn(text),
+      notice: this.#parts.notice,
     };
   }
 
@@ -231,6 +234,7 @@ export class CoreRun {
         writes.allowLargeMessages();
       },
       warn: (text) => warnings.warn(text),
+      notice: this.#parts.notice,
     });
   }
 }

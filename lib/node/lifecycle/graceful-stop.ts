@@ -60,6 +60,13 @@ export class GracefulStop {
     return this.#lifecycle.state === 'serving' || this.#lifecycle.state === 'draining';
   }
 
+  /** Such a process is stopped at each edit, and is not expected to keep anything. */
+  get #isDevelopmentServer(): boolean {
+    const { starter, options } = this.#parts;
+    const isAlone = options.seeds.length === 0 && this.#core.membership.members().length === 1;
+    return starter.isApp === true && isAlone && process.env['NODE_ENV'] !== 'production';
+  }
+
   get isAppBusy(): boolean {
     return this.#hasEarlierPublishes || this.#appWork?.isPending === true;
   }
@@ -108,7 +115,7 @@ export class GracefulStop {
     const needsSuccessor = this.#parts.options.data === '' && hasData(this.#core);
     const awaitsSuccessor = (): boolean => needsSuccessor && now() < deadline && expectsSuccessor(this.#core, now());
     if (awaitsSuccessor())
-      this.#parts.warnings.warn(`this node waits up to ${workMs / 1_000} s for another one to take over its data`);
+      this.#parts.notice(`this node waits up to ${workMs / 1_000} s for another one to take over its data`);
     this.#finishAppWork(workMs, requests);
     this.#beforeStop = beforeStop ?? null;
     this.#closing = this.#closeNow(awaitsSuccessor);
@@ -156,8 +163,10 @@ export class GracefulStop {
   }
 
   #warnOfLastCopy(): void {
-    const isLast = this.#parts.options.data === '' && !hasStayingPeer(this.#core);
-    if (isLast && hasData(this.#core)) this.#parts.warnings.warn(LAST_COPY_WARNING);
+    const { options, warnings, notice } = this.#parts;
+    if (options.data !== '' || hasStayingPeer(this.#core) || !hasData(this.#core)) return;
+    if (this.#isDevelopmentServer) notice(LAST_COPY_WARNING);
+    else warnings.warn(LAST_COPY_WARNING);
   }
 
   /** The handover does not wait for the app's work, because the process may be killed before that is done. */

@@ -7,6 +7,7 @@
  *     start-failed
  */
 
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeState } from '../../core/host/ports.js';
 import type { Generation } from '../../wire/ids.js';
 import { SHARED_IDENTITY_ADVICE } from '../peers/links/link-warnings.js';
@@ -20,7 +21,7 @@ import { createParts, type NodeParts, type NodeSetup } from './parts.js';
 import { type Opened, Startup } from './startup.js';
 import { stopParts } from './stop-parts.js';
 
-const WARN_OF_SLOW_START_AFTER_MS = 5_000;
+const NOTICE_OF_SLOW_START_AFTER_MS = 5_000;
 
 type Phase =
   | { readonly name: 'opening'; readonly run: null }
@@ -119,10 +120,10 @@ export class NodeLifecycle {
     this.#phase = { name: 'running', run, isFirstRun: this.#phase.run === null };
     this.stopOnFailure(() => run.start());
     this.log('node', `${opened.identity.id} generation ${opened.identity.generation} at ${opened.url}`);
-    const slowStart = setTimeout(() => {
-      if (!this.isStopped) this.run.warnIfWaiting();
-    }, WARN_OF_SLOW_START_AFTER_MS).unref();
-    await serving.finally(() => clearTimeout(slowStart));
+    const reportAfter = (ms: number, level: 'notice' | 'warning'): NodeJS.Timeout =>
+      setTimeout(() => this.isStopped || this.run.reportIfWaiting(level), ms).unref();
+    const reports = [reportAfter(NOTICE_OF_SLOW_START_AFTER_MS, 'notice'), reportAfter(TIMEOUTS.lastingMs, 'warning')];
+    await serving.finally(() => reports.forEach(clearTimeout));
   }
 
   // running

@@ -87,6 +87,11 @@ export function createParts(setup: NodeSetup, lifecycle: PartsPorts) {
   const scheduler = createScheduler(lifecycle, writes);
   const warnings = new Warnings(node, scheduler.now, (text) => log('node', text), isEmbedded);
   const warn = (text: string): void => warnings.warn(text);
+  /** Logs an event that is worth knowing, but needs no action. */
+  const notice = (text: string): void => {
+    log('node', text);
+    setup.starter.onNotice?.(text);
+  };
   // `Headers` makes Node load `fetch` now, which at its first use would block a serving node for about 50 ms
   if (options.eventsUrl !== '' || options.authUrl !== '' || options.publishUrl !== '') new Headers();
   const webhooks = options.eventsUrl === '' ? undefined : new Webhooks(node, options, context);
@@ -97,6 +102,7 @@ export function createParts(setup: NodeSetup, lifecycle: PartsPorts) {
     writes,
     scheduler,
     warnings,
+    notice,
     webhooks,
     sharesPort: sharesPort(embedding),
     random: new CryptoRandom(),

@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
 import { isLocked } from '../disk/lock.js';
 import { bareAddress } from '../process/net/listen-url.js';
@@ -16,12 +17,17 @@ const CHECK_INTERVAL_MS = 200;
 /** Resolves once both are free. It also resolves when the time is up, so that the start fails with its usual error. */
 export async function waitForPredecessor(
   options: NodeOptions,
-  node: { isClosed(): boolean; onWait(awaited: string): void },
+  node: { isClosed(): boolean; onWait(awaited: string): void; onLongWait(awaited: string): void },
 ): Promise<void> {
   const deadline = performance.now() + SIGNAL_WAIT_MS + options.drainTimeoutMs;
+  let warnAt = performance.now() + TIMEOUTS.lastingMs;
   let used = await findUsed(options);
   if (used !== null) node.onWait(`another process to release ${used}`);
   while (used !== null && !node.isClosed() && performance.now() < deadline) {
+    if (performance.now() >= warnAt) {
+      warnAt = Number.POSITIVE_INFINITY;
+      node.onLongWait(`another process to release ${used}`);
+    }
     await pause(CHECK_INTERVAL_MS);
     used = await findUsed(options);
   }

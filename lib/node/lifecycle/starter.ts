@@ -25,9 +25,10 @@ export interface Starter {
   awaitsStart?(): boolean;
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
-  /** These two are for the command's log. They must not call the node, because the core may be running. */
+  /** These three are for the command's log. They must not call the node, because the core may be running. */
   onMemberChange?(change: MemberTransition): void;
   onAdminAct?(act: AdminAct): void;
+  onNotice?(text: string): void;
   /** Called by the constructor. The parts may be used once the node has started. */
   takeReloadable?(parts: Reloadable): void;
   /** Called by the constructor. */

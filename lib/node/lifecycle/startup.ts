@@ -59,12 +59,15 @@ export class Startup {
   }
 
   async waitForPredecessor(isClosed: () => boolean): Promise<void> {
-    await waitForPredecessor(this.#parts.options, {
+    const { options, warnings, notice } = this.#parts;
+    await waitForPredecessor(options, {
       isClosed,
       onWait: (awaited) => {
         this.#awaitedRelease = awaited;
-        this.#parts.warnings.warn(`this node waits for ${awaited}; unless it replaces that process, it needs its own`);
+        notice(`this node waits for ${awaited}`);
       },
+      onLongWait: (awaited) =>
+        warnings.warn(`this node waits for ${awaited}; unless it replaces that process, it needs its own`),
     });
     this.#awaitedRelease = null;
   }

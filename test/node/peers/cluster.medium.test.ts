@@ -3,7 +3,6 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { freePort } from '../../../bench/harness/servers.js';
 import { CLOSE } from '../../../lib/base/errors.js';
 import { decodeSavedMembership } from '../../../lib/core/cluster/membership/memory.js';
 import type { Node } from '../../../lib/node/node.js';
@@ -173,15 +172,6 @@ test('a node whose port is in use fails with EADDRINUSE', async (t) => {
   const port = Number(new URL(node.url).port);
   const error = await t.throwsAsync(startNode(t, { port }));
   t.is((error as NodeJS.ErrnoException).code, 'EADDRINUSE');
-});
-
-test('a node whose seed does not answer warns that it waits, and joins once the seed runs', async (t) => {
-  const port = await freePort();
-  const { warnings } = startWithoutWaiting(t, { seeds: [`http://127.0.0.1:${port}`] });
-  await until(() => warnings.some((text) => /connection refused/.test(text)));
-  await until(() => warnings.some((text) => /waits for the other nodes .*bootstrap/.test(text)));
-  const seed = await startNode(t, { port });
-  await t.notThrowsAsync(until(() => seed.core.cluster().nodes.length === 2));
 });
 
 /** Stops all nodes at once, and starts the first again. `channel` has a message, and its owner was another node. */

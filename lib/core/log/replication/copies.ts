@@ -18,11 +18,7 @@ export const ROLE = { none: 0, takingOver: 1, serving: 2 } as const;
 /** A peer whose confirmation is at most this late counts as slow, not as unresponsive. */
 const SLOW_PEER_MS = 1_000;
 
-const ONE_ZONE_LEFT =
-  'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
-  'check the nodes in the other zones, and the network between the zones';
-
-type CopiesPorts = Pick<ChannelsPorts, 'members' | 'isRefusing' | 'isReplaced' | 'isGone' | 'warn'>;
+type CopiesPorts = Pick<ChannelsPorts, 'members' | 'isRefusing' | 'isReplaced' | 'isGone' | 'repairs'>;
 
 export class Copies {
   readonly self: LivePeer;
@@ -39,7 +35,8 @@ export class Copies {
   /** Number of nodes that must hold an entry before it is committed: `acks`, or fewer if `whenShort` allows it. */
   #requiredHolders = 1;
   #refusesPublishes = false;
-  #hasWarnedOfFewCopies = false;
+  /** Commits need fewer than `acks` holders because failed members were forgotten, which has made the cluster small. */
+  #hasShrunkByFailures = false;
   #lastRequest = 0;
   readonly #missingSince = new Map<NodeId, number>();
   readonly #ports: CopiesPorts;
@@ -78,6 +75,13 @@ export class Copies {
     return this.#refusesPublishes;
   }
 
+  /** Failures make this node commit with fewer than `acks` copies. A failed member that has been replaced does not count. */
+  get isShortAfterFailure(): boolean {
+    if (this.#requiredHolders === this.#options.acks || !this.isMember) return false;
+    const isMissing = (id: NodeId): boolean => !this.#ports.isReplaced(id) && !this.#ports.repairs().isRetired(id);
+    return this.#hasShrunkByFailures || this.failedMembers.some(isMissing);
+  }
+
   /** Whether a node with a journal commits an entry only once it is on its own disk. */
   get commitsAwaitSync(): boolean {
     return this.#options.fsync === 'always' || this.otherZones.areMissing;
@@ -113,10 +117,8 @@ export class Copies {
 
   /** Finds the reachable nodes in other zones. Returns true if they have changed, so that commits must be checked again. */
   updateZones(now: number): boolean {
-    const wereReached = this.otherZones.areReached;
     if (!this.otherZones.update(this.#peers, now)) return false;
     this.#targets.fill(undefined);
-    if (wereReached && this.otherZones.areLost && !this.#refusesPublishes) this.#ports.warn?.(ONE_ZONE_LEFT);
     return true;
   }
 
@@ -144,28 +146,11 @@ export class Copies {
     this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;
     const wasRefusing = this.#refusesPublishes;
     this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
-    this.#warnOfFewCopies(wasRefusing);
+    this.#hasShrunkByFailures =
+      this.#requiredHolders < acks && (this.#hasShrunkByFailures || (wasRefusing && this.#missingSince.size > 0));
     this.otherZones.adopt(table, this.self.id);
     this.updateZones(now);
     return this.#assignRoles(table);
-  }
-
-  /** Warns once each time that failures make this node commit with fewer than `acks` copies. */
-  #warnOfFewCopies(wasRefusing: boolean): void {
-    const { acks } = this.#options;
-    if (this.#requiredHolders === acks) {
-      this.#hasWarnedOfFewCopies = false;
-      return;
-    }
-    // a node stops refusing publishes when it forgets the failed members, because its cluster then counts as small
-    const followsFailure = this.failedMembers.length > 0 || (wasRefusing && this.#missingSince.size > 0);
-    if (this.#hasWarnedOfFewCopies || !followsFailure || !this.isMember) return;
-    this.#hasWarnedOfFewCopies = true;
-    const copies = this.#requiredHolders === 1 ? 'a single copy' : `${this.#requiredHolders} copies`;
-    this.#ports.warn?.(
-      `too few nodes are up after a failure, so this node acknowledges messages with ${copies} instead of ${acks}, ` +
-        'as --when-short allows; start another node',
-    );
   }
 
   /** Call it before `#table` is replaced: a member that has failed in the old table is missing if the new table lacks it. */

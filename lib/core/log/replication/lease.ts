@@ -30,7 +30,7 @@ interface LeasePorts {
   /** Another node may own this one's slots soon. */
   onLapsed(): void;
   /** The requests that wait on this node are too old to be applied. */
-  onLost(): void;
+  onLost(now: number): void;
   onRegained(now: number): void;
   /** This node has withdrawn, or has returned. */
   onWithdrawalChange(isWithdrawn: boolean, now: number): void;
@@ -180,7 +180,7 @@ export class Lease {
     // runtimes that do not measure idle time report 0
     const idleMs = this.#ports.idleMs?.();
     if (idleMs) this.#socketBacklog = { until: now + WAITING_REQUESTS_MS_MAX, idleMs };
-    this.#ports.onLost();
+    this.#ports.onLost(now);
   }
 
   /** This node has met a running cluster, in which other nodes have owned its slots all along. */

@@ -1,6 +1,7 @@
 /** Warns the operator when this node does not form one cluster with its seeds, or with other nodes that it has met. */
 
 import { escapeControls } from '../../../base/control-characters.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
 import { expectedMembers, type SavedMembership } from '../../../core/cluster/membership/memory.js';
 import { type DialFailure, isLive, type Member } from '../../../core/cluster/membership/types.js';
 import type { Core } from '../../../core/core.js';
@@ -31,10 +32,19 @@ export interface SeedRefusal {
 }
 
 export interface LinkWarningsPorts {
-  core(): Pick<Core, 'state' | 'membership'>;
+  core(): Pick<Core, 'state' | 'membership' | 'channels'>;
+  now(): number;
+  notice(text: string): void;
   /** `key` identifies repetitions; by default the text does. */
   warn(text: string, key?: string): void;
   onRefused(refusal: SeedRefusal): void;
+}
+
+interface SeedFailure {
+  readonly why: DialFailure;
+  readonly text: string;
+  /** When the seed began to fail in this way. */
+  readonly since: number;
 }
 
 export class LinkWarnings {
@@ -43,12 +53,13 @@ export class LinkWarnings {
   readonly #isWorker: boolean;
   readonly #ports: LinkWarningsPorts;
   /** Why the last dial of each seed failed. */
-  readonly #failures = new Map<string, DialFailure>();
+  readonly #failures = new Map<string, SeedFailure>();
   /** Seeds and URLs of former members at which a server has answered during the start, whether or not it is a node. */
   readonly #answeringUrls = new Set<string>();
   /** The strangers whose `STRANGER_GRACE_MS` is running. */
   readonly #strangers = new Set<NodeId>();
   readonly #timers = new Set<NodeJS.Timeout>();
+  readonly #startedAt: number;
   #hasHadLink = false;
 
   /** `isWorker`: the node shares its URL on purpose, with the other workers of `node:cluster`. */
@@ -57,6 +68,7 @@ export class LinkWarnings {
     this.#bootstrap = bootstrap;
     this.#isWorker = isWorker;
     this.#ports = ports;
+    this.#startedAt = ports.now();
   }
 
   stop(): void {
@@ -66,6 +78,7 @@ export class LinkWarnings {
   onUp(peer: LinkPeer, seed: string | undefined): void {
     this.#hasHadLink = true;
     if (seed !== undefined) this.#failures.delete(seed);
+    if (peer.url !== this.#self.url) this.#failures.delete(peer.url);
     const { url } = this.#self;
     if (peer.url === url && !this.#isWorker)
       this.#warn(`another node has the URL ${url} too; set --advertise to an address that leads to this node alone`);
@@ -78,17 +91,27 @@ export class LinkWarnings {
   }
 
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void {
-    const isRepeated = this.#failures.get(seed) === why;
-    this.#failures.set(seed, why);
+    const previous = this.#failures.get(seed);
+    const isRepeated = previous?.why === why;
+    const failure = { why, text: describe(end), since: isRepeated ? previous.since : this.#ports.now() };
+    this.#failures.set(seed, failure);
     if (why === 'rejected' || why === 'incompatible') return this.#reportUnlessAcceptedSoon(seed, end, isRepeated);
     const isOwnAddress = why === 'self' || (why === 'refused' && seed === this.#self.url);
     if (isOwnAddress) return;
-    const { state, membership } = this.#ports.core();
-    // A seed may have been stopped on purpose, so a closed port only matters while some member has failed. A seed that
-    // keeps timing out may be running a cluster of its own.
-    const isWorthWarning =
-      why === 'timeout' ? isRepeated : membership.members().some((member) => member.state === 'failed');
-    if (state === 'joining' || !this.#hasHadLink || isWorthWarning) this.#warn(`${seed}: ${describe(end)}`);
+    if (end.isMisconfigured || this.#isLastingProblem(seed, failure)) this.#warn(`${seed}: ${failure.text}`);
+  }
+
+  /** Seeds also fail on an ordinary day, while their nodes start, restart or are busy for a moment. */
+  #isLastingProblem(seed: string, { why, since }: SeedFailure): boolean {
+    const { membership, channels } = this.#ports.core();
+    const hasLasted = (from: number): boolean => this.#ports.now() - from >= TIMEOUTS.lastingMs;
+    if (!this.#hasHadLink) return hasLasted(this.#startedAt);
+    const members = membership.members();
+    if (members.some((member) => member.state === 'left' && member.record.url === seed)) return false;
+    // a seed that keeps timing out may be running a cluster of its own
+    if (why === 'timeout') return hasLasted(since);
+    // a seed may have been stopped on purpose, so a closed port only matters while a failed member is missing
+    return members.some((m) => m.state === 'failed' && hasLasted(m.stateSince) && !channels.health.isReplaced(m.id));
   }
 
   /** Unlike `onDialFailed`, this is called for each address, even if another address of the seed accepts this node. */
@@ -112,22 +135,25 @@ export class LinkWarnings {
       this.#warn(`${seed ?? remote}: ${describe(end)}`);
   }
 
-  /** Called if the node does not serve yet after some seconds. Warns if that is because it has found no running cluster. */
-  warnIfWaiting(saved: SavedMembership | null): void {
+  /** Called if the node does not serve yet after some seconds. Says so if it has found no running cluster. */
+  reportIfWaiting(level: 'notice' | 'warning', saved: SavedMembership | null): void {
     const { state, membership } = this.#ports.core();
     const members = membership.members().filter(isLive);
     if (state !== 'joining' || members.some(({ record }) => record.state !== 'joining')) return;
     const present = new Set(members.map(({ record }) => record.url));
     const formerUrls = saved?.members.map(({ url }) => url) ?? [];
     const missing = [...new Set([...this.#failures.keys(), ...formerUrls])].filter(
-      (url) => !present.has(url) && this.#failures.get(url) !== 'self',
+      (url) => !present.has(url) && this.#failures.get(url)?.why !== 'self',
     );
-    const where = missing.length === 0 ? '' : ` (${missing.slice(0, URLS_SHOWN_MAX).join(', ')})`;
+    const withReason = (url: string): string => [url, this.#failures.get(url)?.text].filter(Boolean).join(': ');
+    const where = missing.length === 0 ? '' : ` (${missing.slice(0, URLS_SHOWN_MAX).map(withReason).join(', ')})`;
+    const waiting = `this node waits for the other nodes of its cluster${where}`;
+    if (level === 'notice') return this.#ports.notice(waiting);
     // a cluster may run behind a seed that answers, and a second one beside it would lose messages
     const answering = missing.find((url) => this.#answeringUrls.has(url));
     const advice =
       answering === undefined ? this.#adviceFor(members, saved) : `${answering} answers, but does not let it join`;
-    this.#warn(`this node waits for the other nodes of its cluster${where}; ${advice}`);
+    this.#warn(`${waiting}; ${advice}`);
   }
 
   /** Advises `bootstrap` only where the rules in founding.ts require it, because it can split a cluster. */
@@ -145,7 +171,9 @@ export class LinkWarnings {
     if (isRepeated || (code !== 'secret' && code !== 'differs')) return;
     const check = ({ isLastCheck }: { isLastCheck: boolean }): void => {
       if (this.#hasHadLink || this.#ports.core().state !== 'joining') return;
-      const isAnotherUnreachable = [...this.#failures.values()].some((why) => why === 'refused' || why === 'timeout');
+      const isAnotherUnreachable = [...this.#failures.values()].some(
+        ({ why }) => why === 'refused' || why === 'timeout',
+      );
       if (isLastCheck || this.#bootstrap || !isAnotherUnreachable)
         this.#ports.onRefused({ seed, code, text: escapeControls(text) });
     };

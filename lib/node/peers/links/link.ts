@@ -49,6 +49,8 @@ export interface LinkEnd {
   readonly endedByUs: boolean;
   /** A server answered at the address, but not as a node, or not with an acceptable certificate. */
   readonly isForeign?: boolean;
+  /** A certificate or a node's refusal shows that settings are wrong, and not that a node is still starting. */
+  readonly isMisconfigured?: boolean;
 }
 
 /** An end that this node has caused or noticed, without a refusal by either side. */
@@ -64,7 +66,7 @@ function endAfterError({ code = '', message }: NodeJS.ErrnoException): LinkEnd {
   // after a semicolon, Node.js advises a flag of its own, which --tls-ca overrides
   const [reason] = message.split(';');
   const text = `this node does not accept its TLS certificate (${reason}); check --tls-cert there and --tls-ca here`;
-  return { ...localEnd('timeout', text), isForeign: true };
+  return { ...localEnd('timeout', text), isForeign: true, isMisconfigured: true };
 }
 
 /** Whether the node is certainly not at its address: nothing listens there, or the link was rejected for a lasting reason. */
@@ -294,8 +296,9 @@ export class PeerLink {
   /** The upgrade was refused: by a web server, a proxy without a node behind it, or a node that does not let this one begin the handshake. */
   #onHttpAnswer(response: IncomingMessage): void {
     const finish = (body?: Buffer): void => {
-      const text = `it answered with HTTP ${response.statusCode}: ${explainHttpAnswer(body)}`;
-      this.#end ??= { ...localEnd('refused', text), isForeign: true };
+      const refusal = refusalIn(body);
+      const text = `it answered with HTTP ${response.statusCode}: ${refusal ?? 'no node serves there; check the port and the path'}`;
+      this.#end ??= { ...localEnd('refused', text), isForeign: true, isMisconfigured: refusal !== null };
       this.#socket.terminate();
       this.#reportEnd();
     };
@@ -412,12 +415,12 @@ export class PeerLink {
 }
 
 /** If a node has refused the upgrade, returns its reason. That is short enough to be in the body's first chunk. */
-function explainHttpAnswer(body: Buffer | undefined): string {
+function refusalIn(body: Buffer | undefined): string | null {
   try {
     const { code, message } = JSON.parse(String(body)).error;
     if (code === 'forbidden' && typeof message === 'string') return escapeControls(message.slice(0, 200));
   } catch {
     // any other body comes from another program
   }
-  return 'no node serves there; check the port and the path';
+  return null;
 }

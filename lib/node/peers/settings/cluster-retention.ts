@@ -22,6 +22,7 @@ export interface ClusterRetentionPorts {
   readonly core: Core;
   readonly disk: Pick<Disk, 'retention' | 'restore' | 'ports' | 'recount'>;
   warn(text: string): void;
+  notice(text: string): void;
 }
 
 export class ClusterRetention {
@@ -143,12 +144,14 @@ export class ClusterRetention {
   }
 
   #reportStart(now: number): void {
-    const { core, disk, warn } = this.#ports;
+    const { core, disk, warn, notice } = this.#ports;
     const { saved, lastHeld } = disk.retention;
     const { historyMemory } = this.#options;
     const found = core.channels.limitChanges.foundAtStart;
     if (found === null || lastHeld === null) return;
-    if (found.expired > 0) warn(describeExpiry(found.expired, core.clock.at(now) - lastHeld.time));
+    // on a busy node, the oldest messages expire during every restart
+    const report = found.expired > lastHeld.entries / 2 ? warn : notice;
+    if (found.expired > 0) report(describeExpiry(found.expired, core.clock.at(now) - lastHeld.time));
     const evicted = lastHeld.entries - found.entries;
     if (found.isFull && evicted > 0 && saved !== null && historyMemory < saved.historyMemory)
       warn(describeSmallerMemory(evicted, historyMemory, saved.historyMemory));

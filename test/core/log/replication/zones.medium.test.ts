@@ -1,5 +1,7 @@
 /** While another zone can be reached, a message is in two zones before it is acknowledged. The simulator has the slow and silent zones. */
+
 import test from 'ava';
+import { TIMEOUTS } from '../../../../lib/base/timeouts.js';
 import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
 import { TestCluster, type TestNode } from '../../cluster.js';
 
@@ -116,6 +118,7 @@ for (const copies of [2, 3]) {
       t.like(answer, { ok: true, value: { gap: false, entries: [{ data: '"hello"' }] } });
       cluster.acknowledge(b1, channel);
     }
+    cluster.run(TIMEOUTS.lastingMs + 5_000);
     t.is(b1.warnings.filter((text) => text.includes('reaches no other zone')).length, 1);
   });
 }

@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
-import { freePort } from '../../../../bench/harness/servers.js';
 import { connect, type Message, type TransportName } from '../../../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../../../lib/index.js';
 import type { AppServer } from '../../../../lib/node/entrances/server/embedding.js';
@@ -124,23 +123,6 @@ test('nodes in app servers form a cluster, and a seed without a path gets that o
   await within(once(subscription, 'subscribed'), 'subscribed');
   await first.node.publish('room', 'hi');
   t.is((await within(message, 'the message'))[0].data, 'hi');
-});
-
-test('while a node waits for its seeds, the process emits a warning that says why', async (t) => {
-  const [server, other] = [createServer(), createServer()];
-  await listen(t, server);
-  const port = await freePort();
-  const host = `127.0.0.1:${port}`;
-  const warning = new Promise<string>((resolve) => {
-    process.on('warning', ({ message }) => message.includes(host) && resolve(message));
-  });
-  const waiting = createNode({ server, seeds: [host], insecure: true });
-  t.regex(await within(warning, 'a warning'), /connection refused/);
-  await listen(t, other, port);
-  for (const node of await Promise.all([createNode({ server: other, insecure: true }), waiting])) {
-    t.teardown(() => node.close({ drain: false }));
-    t.is(node.state, 'serving');
-  }
 });
 
 test('the path of a seed URL is honoured', async (t) => {

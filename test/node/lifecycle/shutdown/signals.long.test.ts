@@ -13,8 +13,9 @@ const APP = fileURLToPath(new URL('signalled-app.js', import.meta.url));
 /** The time limit is longer than any wait of the tests, and the preset tolerates a busy machine. */
 const OPTIONS: GivenOptions = { slots: 64, preset: 'wan', drainTimeoutMs: 100_000 };
 
-async function startApp(t: ExecutionContext, handler = 'none', options: GivenOptions = {}) {
-  const child = spawn(process.execPath, [APP, handler, JSON.stringify({ ...OPTIONS, ...options })]);
+async function startApp(t: ExecutionContext, handler = 'none', options: GivenOptions = {}, variables = {}) {
+  const env = { ...process.env, NODE_ENV: 'production', ...variables };
+  const child = spawn(process.execPath, [APP, handler, JSON.stringify({ ...OPTIONS, ...options })], { env });
   t.teardown(() => child.kill('SIGKILL'));
   let stderr = '';
   child.stderr.on('data', (chunk) => (stderr += chunk));
@@ -72,6 +73,14 @@ test('a lone node waits for no event stream, and prints that it discards its dat
   t.regex(app.stderr(), /last copy/);
 });
 
+test('a lone node in development, which is restarted at each edit, does not warn that it discards its data', async (t) => {
+  const app = await startApp(t, 'none', {}, { NODE_ENV: undefined });
+  await (await beginRequest(app.url))();
+  app.child.kill('SIGTERM');
+  t.is(await app.exitCode(), 0);
+  t.notRegex(app.stderr(), /last copy/);
+});
+
 test('a request that hangs does not keep the process beyond the time limit', async (t) => {
   const app = await startApp(t, 'none', { drainTimeoutMs: 100 });
   await beginRequest(app.url);
@@ -116,7 +125,7 @@ test('an exit during the shutdown takes effect at once, with a warning that name
 });
 
 test('a node whose only peer has just left waits for a successor', async (t) => {
-  const app = await startApp(t);
+  const app = await startApp(t, 'none', {}, { HALOD_LOG: 'node' });
   const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
   await peer.publish('doc', 'kept', { key: 'title' });
   await peer.close();
@@ -125,5 +134,6 @@ test('a node whose only peer has just left waits for a successor', async (t) => 
   await until(() => app.stderr().includes('to take over its data'), 'the wait');
   const successor = await startNode(t, { ...OPTIONS, seeds: [app.url] });
   t.is(await app.exitCode(), 0);
+  t.notRegex(app.stderr(), /HalodWarning: this node waits up to/);
   t.is((await successor.channelState('doc')).get('title'), 'kept');
 });

@@ -1,5 +1,7 @@
-/** The advice of a node that is still joining after some seconds. */
+/** When a node warns of its seeds, and what it advises while it is still joining. */
+
 import test from 'ava';
+import { TIMEOUTS } from '../../../../lib/base/timeouts.js';
 import { LinkWarnings } from '../../../../lib/node/peers/links/link-warnings.js';
 
 /** The node `a` was in a cluster with `b` and `c`. The nodes in `found` are joining too. */
@@ -9,10 +11,12 @@ function warningOf(found: string[], { hasLeft = false, bootstrap = false } = {})
   const texts: string[] = [];
   const warnings = new LinkWarnings({ url: 'http://a' } as never, bootstrap, false, {
     core: () => ({ state: 'joining', membership: { members: () => members } }) as never,
+    now: () => 0,
+    notice: () => undefined,
     warn: (text) => texts.push(text),
     onRefused: () => undefined,
   });
-  warnings.warnIfWaiting({ hasLeft, members: ['b', 'c'].map((id) => recordOf(id, 'alive')) } as never);
+  warnings.reportIfWaiting('warning', { hasLeft, members: ['b', 'c'].map((id) => recordOf(id, 'alive')) } as never);
   return texts.join();
 }
 
@@ -25,4 +29,41 @@ test('bootstrap is not advised to nodes that will start without it, or that have
   for (const text of [warningOf(['b', 'c']), warningOf(['b']), warningOf(['b', 'c'], { hasLeft: true })])
     t.regex(text, /are starting too, and will form the cluster with it$/);
   t.regex(warningOf([], { bootstrap: true }), /will start without them$/);
+});
+
+const SEED = 'http://b';
+
+/** The warnings when the seed fails at once, just before `lastingMs`, and at that time. `member` is the node at the seed. */
+function seedWarnings(why: 'refused' | 'timeout', member?: { state: string; isReplaced?: boolean }): string[][] {
+  let now = 0;
+  let texts: string[] = [];
+  const members = member === undefined ? [] : [{ id: 'b', state: member.state, stateSince: 0, record: { url: SEED } }];
+  const membership = { members: () => members };
+  const channels = { health: { isReplaced: () => member?.isReplaced === true } };
+  const warnings = new LinkWarnings({ url: 'http://a' } as never, false, false, {
+    core: () => ({ membership, channels }) as never,
+    now: () => now,
+    notice: () => undefined,
+    warn: (text) => texts.push(text),
+    onRefused: () => undefined,
+  });
+  if (member !== undefined) warnings.onUp({ url: SEED } as never, SEED);
+  return [0, TIMEOUTS.lastingMs - 1, TIMEOUTS.lastingMs].map((time) => {
+    [now, texts] = [time, []];
+    warnings.onDialFailed(SEED, why, { code: '', text: 'the reason' } as never);
+    return texts;
+  });
+}
+
+test('a seed that cannot be reached is a warning, with the reason, only once that has lasted', (t) => {
+  const late = [[], [], [`${SEED}: the reason`]];
+  t.deepEqual(seedWarnings('refused'), late, 'at the start');
+  t.deepEqual(seedWarnings('refused', { state: 'failed' }), late);
+  t.deepEqual(seedWarnings('timeout', { state: 'alive' }), late);
+});
+
+test('a seed whose node has left, or has failed and been replaced, is no warning', (t) => {
+  t.deepEqual(seedWarnings('refused', { state: 'left' }).flat(), []);
+  t.deepEqual(seedWarnings('timeout', { state: 'left' }).flat(), []);
+  t.deepEqual(seedWarnings('refused', { state: 'failed', isReplaced: true }).flat(), []);
 });

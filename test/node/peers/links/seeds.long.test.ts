@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
 import { freePort } from '../../../../bench/harness/servers.js';
 import { connect } from '../../../../lib/client/index.js';
-import type { Node } from '../../../../lib/index.js';
+import { createNode, type Node } from '../../../../lib/index.js';
 import { peerUrlOf } from '../../../../lib/node/peers/links/addresses.js';
 import { withOptionNames } from '../../../../lib/node/process/warnings.js';
 import {
@@ -17,7 +17,7 @@ import {
   refusalReason,
 } from '../../../../lib/wire/peer/handshake.js';
 import { balance } from '../../balancer.js';
-import { startNode, until } from '../../running.js';
+import { LASTING_TIMEOUT_MS, startNode, until, within } from '../../running.js';
 import { startWithoutWaiting } from '../../starting.js';
 
 async function listen(t: ExecutionContext, server: Server): Promise<string> {
@@ -52,7 +52,7 @@ function warningsOf(node: Node): string[] {
 }
 
 async function warned(warnings: readonly string[], pattern: RegExp): Promise<string> {
-  await until(() => warnings.some((text) => pattern.test(text)), String(pattern));
+  await until(() => warnings.some((text) => pattern.test(text)), String(pattern), LASTING_TIMEOUT_MS);
   return warnings.find((text) => pattern.test(text))!;
 }
 
@@ -168,4 +168,31 @@ test('a node of wire version 1 learns how to upgrade, within the length of a clo
   const own = { ...settings, wire: 4, oldestWire: 2, release: '10.10.10-beta.10' };
   const refusal = compareSettings(own, { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.1' })!;
   t.regex(refusalReason(refusal), /; upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first$/);
+});
+
+test('a node whose seed does not answer warns that it waits, and joins once the seed runs', async (t) => {
+  const port = await freePort();
+  const { warnings } = startWithoutWaiting(t, { seeds: [`http://127.0.0.1:${port}`] });
+  await warned(warnings, /connection refused/);
+  await warned(warnings, /waits for the other nodes .*bootstrap/);
+  const seed = await startNode(t, { port });
+  await t.notThrowsAsync(until(() => seed.core.cluster().nodes.length === 2));
+});
+
+test('while a node waits for its seeds, the process emits a warning that says why', async (t) => {
+  const [server, other] = [createServer(), createServer()];
+  await listen(t, server);
+  const port = await freePort();
+  const host = `127.0.0.1:${port}`;
+  const warning = new Promise<string>((resolve) => {
+    process.on('warning', ({ message }) => message.includes(host) && resolve(message));
+  });
+  const waiting = createNode({ server, seeds: [host], insecure: true });
+  t.regex(await within(warning, 'a warning', LASTING_TIMEOUT_MS), /connection refused/);
+  await once(other.listen(port, '127.0.0.1'), 'listening');
+  t.teardown(() => void other.close());
+  for (const node of await Promise.all([createNode({ server: other, insecure: true }), waiting])) {
+    t.teardown(() => node.close({ drain: false }));
+    t.is(node.state, 'serving');
+  }
 });
