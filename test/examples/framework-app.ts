@@ -7,6 +7,7 @@ import type { ExecutionContext } from 'ava';
 import { ROOT } from '../architecture/sources.js';
 import { within } from '../node/running.js';
 import { environment, pack } from '../package/packed.js';
+import { QuietLog } from '../quiet-log.js';
 
 /** Most of the frameworks need a newer Node than halod does. */
 const NODE =
@@ -40,6 +41,7 @@ export interface AppCommand {
 export class FrameworkApp {
   readonly folder: string;
   readonly #t: ExecutionContext;
+  readonly #logs: QuietLog[] = [];
 
   private constructor(t: ExecutionContext, folder: string) {
     this.#t = t;
@@ -59,6 +61,8 @@ export class FrameworkApp {
   start(line: string, variables: Record<string, string> = {}): AppCommand {
     const PATH = [join(this.folder, 'node_modules/.bin'), dirname(NODE), environment['PATH']].join(delimiter);
     const env = { ...environment, ...VARIABLES, PATH, ...variables };
+    const log = new QuietLog();
+    this.#logs.push(log);
     const child = spawn('sh', ['-c', `exec ${line}`], { cwd: this.folder, env, detached: true });
     const command = {
       output: '',
@@ -72,6 +76,7 @@ export class FrameworkApp {
       },
     };
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (command.output += text));
+    log.watch(child.stdout, child.stderr);
     this.#t.teardown(async () => {
       command.kill('SIGKILL');
       await command.ended;
@@ -83,6 +88,11 @@ export class FrameworkApp {
   async run(line: string, variables: Record<string, string> = {}): Promise<void> {
     const command = this.start(line, variables);
     this.#t.is(await within(command.ended, line, COMMAND_TIMEOUT_MS), 0, command.output);
+  }
+
+  /** Checks that no command so far has printed a warning of halod. */
+  checkQuiet(): void {
+    for (const log of this.#logs) log.check(this.#t);
   }
 
   async edit(file: string, before: string, after: string): Promise<void> {

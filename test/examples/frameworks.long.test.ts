@@ -109,6 +109,7 @@ for (const [name, framework] of Object.entries(FRAMEWORKS)) {
     for (const line of framework.build) await app.run(line, { HALOD_DATA: join(app.folder, 'data') });
     t.false(existsSync(join(app.folder, 'data')), 'the build has started no node');
     await deploy(t, app, framework, browser);
+    app.checkQuiet();
   });
 }
 

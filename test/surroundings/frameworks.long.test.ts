@@ -67,6 +67,7 @@ for (const [name, framework] of Object.entries(FRAMEWORKS)) {
     await develop(t, app, framework);
     await app.run(framework.build);
     await deploy(t, app, framework);
+    app.checkQuiet();
   });
 }
 
