@@ -175,6 +175,21 @@ test.serial('a peer of an earlier release with other limits makes a node keep ev
   t.is(held(node), 6 * 30);
 });
 
+test.serial('a start does not warn if only the oldest messages have expired while the node was down', async (t) => {
+  const options = { data: await directory(t), historyAgeMs: 3_600_000 };
+  for (const [count, aheadMinutes] of [
+    [1, 0],
+    [5, 40],
+  ] as const) {
+    const node = await start(t, options, aheadMinutes * 60_000);
+    await fill(node, count);
+    await node.close();
+  }
+  const node = await start(t, options, 70 * 60_000);
+  t.is(held(node), 5 * CHANNELS.length);
+  t.deepEqual(drops(node), []);
+});
+
 test.serial('a single node says what each start drops, and not what was trimmed before', async (t) => {
   const data = await directory(t);
   const restart = async (options: GivenOptions, aheadMs = 0): Promise<[number, ...string[]]> => {
