@@ -49,7 +49,11 @@ for (const option of ['data', 'adminPort']) {
     const adminPort = await freePort();
     const old = await startNode(t, { data, adminPort });
     const options = option === 'data' ? { data } : { adminPort };
-    await waitForPredecessor(completeOptions(options), { isClosed: () => false, onWait: () => void old.close() });
+    await waitForPredecessor(completeOptions(options), {
+      isClosed: () => false,
+      onWait: () => void old.close(),
+      onLongWait: () => undefined,
+    });
     await t.notThrowsAsync(startNode(t, options));
   });
 }
