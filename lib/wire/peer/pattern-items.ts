@@ -39,6 +39,26 @@ export function gapItem(stamp: number, rank: number, channel: string, reason: Ga
   return newItem(stamp, rank, channel, reason, NO_ENTRY);
 }
 
+/**
+ * Copies the entries into buffers that hold nothing else. An item's bytes are usually in a shared pool, so an item that
+ * is kept for long would otherwise keep 8 KiB or more alive, however small it is.
+ */
+export function unpooledCopiesOf(items: readonly PatternItem[]): PatternItem[] {
+  let bytesLeft = items.reduce((sum, { length }) => sum + length, 0);
+  let [buffer, at] = [NO_ENTRY.buffer, 0];
+  return items.map((item) => {
+    const { stamp, rank, via, channel, gap, start, length } = item;
+    if (gap !== undefined) return item;
+    if (at + length > buffer.length)
+      [buffer, at] = [Buffer.allocUnsafeSlow(Math.max(length, Math.min(bytesLeft, COPY_BYTES))), 0];
+    item.buffer.copy(buffer, at, start, start + length);
+    const copy = newItem(stamp, rank, channel, undefined, { buffer, start: at }, via);
+    at += length;
+    bytesLeft -= length;
+    return copy;
+  });
+}
+
 /** The same as `comparePlaces`, which is slower because it sees objects of many classes. */
 export function compareItems(a: PatternItem, b: PatternItem): number {
   return a.stamp - b.stamp || a.rank - b.rank;
@@ -51,9 +71,10 @@ function newItem(
   channel: string,
   gap: GapReason | undefined,
   { buffer, start }: EntryBytes,
+  via?: string,
 ): PatternItem {
   const length = gap === undefined ? lengthAt(buffer, start) : 0;
-  return { stamp, rank, via: undefined, channel, gap, buffer, start, length };
+  return { stamp, rank, via, channel, gap, buffer, start, length };
 }
 
 class ItemsWriter extends ByteWriter {

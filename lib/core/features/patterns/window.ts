@@ -2,7 +2,7 @@
 
 import { idToDelete } from '../../../wire/entry/entry.js';
 import type { GapReason } from '../../../wire/messages.js';
-import { entryItem, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import { entryItem, gapItem, type PatternItem, unpooledCopiesOf } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
@@ -54,7 +54,7 @@ export class ItemWindow {
   /** `items`: all items between the window's end and `upTo`, sorted. */
   append(items: readonly PatternItem[], upTo: number): void {
     assert(upTo > this.#upTo, 'the end of a window only rises');
-    for (const item of items) {
+    for (const item of unpooledCopiesOf(items)) {
       this.#items.push(item);
       this.#bytes += bytesOfItem(item);
     }
