@@ -32,7 +32,8 @@ export class Dials {
     }
     const chosen = route.kind === 'name' ? hosts : [random.pick(hosts)];
     for (const host of chosen) {
-      const isLinked = process.connections?.links.has(host.process?.program.id ?? '');
+      // a process cannot know where a balancer leads, so it dials even if it has a link there
+      const isLinked = route.kind === 'name' && process.connections?.links.has(host.process?.program.id ?? '');
       // a name counts as the node's own only if it has no other address
       if (isLinked || (host.index === process.host && chosen.length > 1)) continue;
       this.#dialHost(process, undefined, url, `${url} ${host.index}`, host, undefined);
