@@ -34,6 +34,8 @@ export class Deploys {
   #readyDeadline: number | null = null;
   /** When this node became ready, its deployment had a copy of every acknowledged entry. */
   #isComplete = false;
+  /** This node committed without any other until a successor came. */
+  #ranAlone = false;
   /** Members whose last link was closed while they still answered. A process that ends does that, whereas a partition is silent. */
   readonly #hungUp = new Set<NodeId>();
   readonly #nextCheck: Timer;
@@ -44,6 +46,11 @@ export class Deploys {
     this.#isComplete = isFirstNode;
     this.#nextCheck = parts.timers.create((now) => this.#forgetReplaced(now));
     this.#advice = parts.timers.create(() => this.#adviseToForget());
+  }
+
+  /** A deploy is under way, and this node was the whole cluster before it. */
+  get isSingleOldInstance(): boolean {
+    return this.#ranAlone && this.#hasSuccessor;
   }
 
   onLinkUp(peer: NodeId): void {
@@ -59,6 +66,7 @@ export class Deploys {
 
   onTable(now: number): void {
     this.#confirmed.clear();
+    if (!this.#hasSuccessor) this.#ranAlone = this.#isOnlyOwner && !this.#parts.channels.copies.refusesPublishes;
     this.onViewChange(now);
   }
 
@@ -78,6 +86,9 @@ export class Deploys {
     if (m.type === 'copies-done') return void this.#confirmed.add(from);
     // this node may be killed as soon as the newcomer is ready, and only this node has seen its predecessors end
     if (m.isJoining && this.#replacedMembers().length > 0) return this.#forgetReplaced(now);
+    // the newcomer could not tell a suspect that then fails from a predecessor behind a partition
+    if (m.isJoining && membership.members().some((member) => member.state === 'suspect' && this.#isSuccessor(member)))
+      return;
     if (this.#hasAllCopies(now)) network.sendRouting(from, { type: 'copies-done', iteration });
   }
 
@@ -127,7 +138,7 @@ export class Deploys {
   #forgetReplaced(now: number): void {
     const replaced = this.#replacedMembers();
     if (replaced.length === 0) return;
-    const areCopiesRestored = this.#isLastOfSingleInstances || this.#pollOwners({ isJoining: false }, now);
+    const areCopiesRestored = this.#mayContinueAlone || this.#pollOwners({ isJoining: false }, now);
     if (areCopiesRestored) for (const { id } of replaced) this.#announceGone(id, now);
     else this.#nextCheck.setAt(now + ASK_INTERVAL_MS);
   }
@@ -136,7 +147,7 @@ export class Deploys {
   #replacedMembers(): Member[] {
     const { self, membership, placement, channels } = this.#parts;
     // a node that cannot commit may be the small side of a partition, and must not make itself the whole cluster
-    if (!this.#isComplete || (channels.copies.refusesPublishes && !this.#isLastOfSingleInstances)) return [];
+    if (!this.#isComplete || (channels.copies.refusesPublishes && !this.#mayContinueAlone)) return [];
     const ended = membership
       .members()
       .filter((m) => m.state === 'failed' && !this.#isInOwnDeployment(m) && this.#hasEnded(m));
@@ -145,22 +156,38 @@ export class Deploys {
     return own === undefined || channels.health.awaitedMembers.some((id) => own.has(id)) ? [] : ended;
   }
 
-  /** Each deployment has one node, and only this one is left. Such an app runs on a single copy between its deploys anyway. */
-  get #isLastOfSingleInstances(): boolean {
-    const { self, placement } = this.#parts;
-    const { members } = placement.table;
-    const labels = new Set(members.map(({ deployment }) => deployment));
-    return labels.size === members.length && members.every(({ id, live }) => live === (id === self));
+  /**
+   * Only this node is left, and the app runs on a single copy between its deploys anyway. That excludes the last old node of a
+   * rolling deploy, which may be cut off and about to be killed.
+   */
+  get #mayContinueAlone(): boolean {
+    if (!this.#isOnlyOwner) return false;
+    const { members } = this.#parts.placement.table;
+    const areSingleInstances = new Set(members.map(({ deployment }) => deployment)).size === members.length;
+    return areSingleInstances || this.isSingleOldInstance;
   }
 
+  get #isOnlyOwner(): boolean {
+    const { self, placement } = this.#parts;
+    return placement.owners().length === 1 && placement.listsAsLive(self);
+  }
+
+  get #hasSuccessor(): boolean {
+    return this.#parts.membership.members().some((member) => member.state !== 'left' && this.#isSuccessor(member));
+  }
+
+  /** Whether the member is in another deployment, and has started after this node. It may have failed since. */
+  #isSuccessor(member: Member): boolean {
+    return member.record.generation > this.#parts.membership.self.generation && !this.#isInOwnDeployment(member);
+  }
+
+  /**
+   * Silence is enough once a later deploy has begun: a silent successor belongs to a deploy that has failed, and a silent
+   * predecessor has been replaced twice.
+   */
   #hasEnded({ id, record }: Member): boolean {
-    const { membership, network } = this.#parts;
-    if (this.#hungUp.has(id) || network.isRefusing(id) || record.state === 'draining') return true;
-    // a predecessor that has vanished silently is gone at the latest when the next deploy replaces this node in turn
-    const { generation } = membership.self;
-    const isSuccessor = (m: Member): boolean =>
-      isLive(m) && m.record.generation > generation && !this.#isInOwnDeployment(m);
-    return record.generation < generation && membership.members().some(isSuccessor);
+    const isSeenToEnd = this.#hungUp.has(id) || this.#parts.network.isRefusing(id) || record.state === 'draining';
+    return isSeenToEnd || this.#hasSuccessor;
   }
 
   /** An operator declares these failed or former members gone. @throws HalodError if any of them is unknown or live */

@@ -182,6 +182,7 @@ export class Parts implements DeliveryParts {
       verify: (key, bytes, signature) => ports.verify(key, bytes, signature),
       nodeIdOf: (key) => ports.nodeIdOf(key),
       isCutOff: (now) => !this.channels.lease.isValid(now),
+      mayDecideAlone: () => this.deploys.isSingleOldInstance,
       isWithdrawn: (now) => {
         this.channels.lease.checkStalls(now);
         return this.channels.lease.isWithdrawn;

@@ -118,7 +118,7 @@ export class Membership {
     this.#suspicions = new Suspicions(
       options.timing,
       { ...parts, prober: this.#prober, reaper: this.#reaper },
-      { send, random, close: (peer) => ports.close(peer) },
+      { send, random, close: (peer) => ports.close(peer), mayDecideAlone: () => ports.mayDecideAlone?.() ?? false },
     );
     this.#antiEntropy = new AntiEntropy(options.timing, this.#view, {
       send,

@@ -35,6 +35,7 @@ const COLLECTED_SHARE = 0.25;
 export interface SuspicionsPorts {
   send(to: NodeId, message: MembershipMessage): void;
   close(peer: NodeId): void;
+  mayDecideAlone(): boolean;
   readonly random: Random;
 }
 
@@ -295,13 +296,13 @@ export class Suspicions {
   /**
    * The number of nodes that could confirm a suspicion: all but this node and the suspects. So the small side of a
    * partition can continue once its own members agree. It is at least 1 if there is a third member, so that an isolated
-   * node cannot decide alone.
+   * node cannot decide alone, unless `mayDecideAlone` allows that.
    */
   get #possibleConfirmers(): number {
     // without this node and the suspected member
     const others = this.#view.liveCount - 2;
     const otherSuspects = this.#view.suspects.size - 1;
-    return Math.min(others, Math.max(1, others - otherSuspects));
+    return Math.min(others, Math.max(this.#ports.mayDecideAlone() ? 0 : 1, others - otherSuspects));
   }
 
   /**
@@ -352,7 +353,7 @@ export class Suspicions {
   /** If no member answers, it is more likely that this node is cut off than that all others died at once. */
   #isIsolated(unreached: number): boolean {
     const others = this.#view.liveCount - 1;
-    return others >= 2 && unreached >= Math.min(ISOLATED_AFTER, others);
+    return others >= 2 && unreached >= Math.min(ISOLATED_AFTER, others) && !this.#ports.mayDecideAlone();
   }
 
   #latestVerdictAt(suspicion: Suspicion): number {

@@ -30,6 +30,8 @@ export class MemberEntry implements Member {
   /** The verdict: the newest version that was declared failed. Invariant: it never decreases, and is not newer than `record`. */
   failed: RecordVersion | undefined = undefined;
   failedBy: NodeId | undefined = undefined;
+  /** The version that another node has announced as gone, while this node still counted the member as live. */
+  gone: RecordVersion | undefined = undefined;
   stateSince: number;
   met = true;
   /**
@@ -214,12 +216,15 @@ export class MembershipView {
     this.liveChanges += 1;
     this.stateChanges += 1;
     this.#addTombstone(entry.id, { record: entry.record, generation, incarnation, forgottenAt: now });
+    if (entry.gone) this.markGone(entry.id, entry.gone);
     entry.state = 'forgotten';
     this.#events.onTransition(entry, from, 'forgotten', 'forgotten');
   }
 
-  /** Has no effect unless this version of the member is forgotten. */
+  /** Takes effect once this version of the member is forgotten. */
   markGone(id: NodeId, version: RecordVersion): void {
+    const entry = this.#byId.get(id);
+    if (entry) entry.gone = version;
     const tombstone = this.tombstones.get(id);
     if (tombstone && compareVersions(version, tombstone.record) >= 0)
       this.tombstones.set(id, { ...tombstone, isGone: true });
