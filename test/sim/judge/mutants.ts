@@ -32,6 +32,23 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     rule: 'nothing-lost',
   },
   {
+    name: 'commits stop waiting for a slow deployment',
+    edit: inLog(
+      'replication/other-zones',
+      'peers.get(id)?.isLive',
+      'peers.get(id)?.isLive && peers.get(id).isPrompt(now, 100)',
+    ),
+    profile: 'deploy',
+    seeds: [241],
+    rule: 'nothing-lost',
+  },
+  {
+    name: 'the silent nodes of a failed deploy stay members',
+    edit: { file: 'core/deploys', find: 'isSeenToEnd || this.#hasSuccessor', replace: 'isSeenToEnd' },
+    profile: 'deploy',
+    seeds: [2],
+  },
+  {
     name: 'a lease never lapses',
     edit: inLog('replication/lease', 'return now - this.#confirmedAt >= ms &&', 'return false &&'),
     seeds: [4, 41],

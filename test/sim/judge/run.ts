@@ -23,8 +23,8 @@ import { PageProgram } from './page-program.js';
 import { SimulatedPatternApi } from './pattern-api.js';
 import { HostingPlatform, SERVICE_URLS } from './platform.js';
 import {
+  type AnyDeploy,
   type CutKind,
-  type Deploy,
   type JudgeFault,
   type JudgeScenario,
   NODES_MAX,
@@ -80,12 +80,15 @@ class JudgeRun {
     const firstSpareHost = TABS_FROM + (scenario.hasOutbox ? TABS : 0);
     const world = new World({
       seed: scenario.seed,
-      hosts: firstSpareHost + scenario.nodes * scenario.faults.filter(({ kind }) => kind === 'deploy').length,
+      hosts: firstSpareHost + NODES_MAX * scenario.faults.filter(({ kind }) => kind === 'deploy').length,
       network: { ...LAN, lossMode: 'break', killLosesSuffix: true },
       program: (ports) => this.#newProgram(ports),
     });
     this.#world = world;
-    this.#platform = new HostingPlatform(world, this.#members, firstSpareHost);
+    this.#platform = new HostingPlatform(world, this.#members, firstSpareHost, {
+      onStop: (count, noticeMs) => this.#onStopInDeploy(count, noticeMs),
+      cutOff: (hosts, forMs) => this.#cutOffInDeploy(hosts, forMs),
+    });
     this.#callers = new Callers({
       now: () => this.#time,
       after: (ms, run) => world.at(world.now + ms, run),
@@ -241,14 +244,22 @@ class JudgeRun {
   }
 
   /** No node counts as away, so the model excuses no loss, duplicate or outdated read. */
-  #deploy(deploy: Deploy): void {
+  #deploy(deploy: AnyDeploy): void {
     const whole = this.#begin('unsettled', [], 'deploy');
-    const onStop = (count: number) => {
-      const stop = this.#begin('unsettled', [], 'deploy');
-      stop.killed = deploy.noticeMs < DRAIN_MS ? count : 0;
-      return () => this.#end(stop);
-    };
-    this.#platform.deploy(deploy, onStop, () => this.#end(whole));
+    this.#platform.deploy(deploy, () => this.#end(whole));
+  }
+
+  #onStopInDeploy(count: number, noticeMs: number): () => void {
+    const stop = this.#begin('unsettled', [], 'deploy');
+    stop.killed = noticeMs < DRAIN_MS ? count : 0;
+    return () => this.#end(stop);
+  }
+
+  #cutOffInDeploy(hosts: readonly number[], forMs: number): () => boolean {
+    const outage = this.#begin('unreachable', hosts);
+    this.#cut(hosts, forMs, 'silent', this.#members);
+    this.#world.at(this.#world.now + forMs, () => this.#end(outage));
+    return () => this.#time > outage.to + MEET_MS;
   }
 
   /** Replaced nodes must not stay members, or count as lost. */

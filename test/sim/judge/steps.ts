@@ -14,10 +14,41 @@ export interface Deploy {
   readonly noticeMs: number;
   /** The old addresses do not even refuse connections afterwards. */
   readonly isSilent: boolean;
+  /** Once they are ready, the new nodes keep stalling for this long at a time. The stop comes during a stall. */
+  readonly stallMs?: number;
 }
 
+/** New nodes start, and end without a drain before any old node is stopped. */
+export interface FailedDeploy {
+  readonly kind: 'deploy';
+  readonly how: 'failed';
+  readonly count: number;
+  /** The time from their start to their end. By default they end when all are ready. */
+  readonly lastsMs?: number;
+  /** With `silence` they do not close their connections. */
+  readonly ending: 'kill' | 'silence';
+}
+
+/** One more node keeps stalling for `stallMs` at a time, and is then drained. */
+export interface Canary {
+  readonly kind: 'deploy';
+  readonly how: 'canary';
+  readonly hasOwnLabel: boolean;
+  readonly stallMs: number;
+}
+
+/** To the old nodes it looks like a failed deploy, but the new ones are only cut off, and serve too. They are drained afterwards. */
+export interface SplitDeploy {
+  readonly kind: 'deploy';
+  readonly how: 'split';
+  readonly count: number;
+  readonly forMs: number;
+}
+
+export type AnyDeploy = Deploy | FailedDeploy | Canary | SplitDeploy;
+
 export type JudgeFault =
-  | Deploy
+  | AnyDeploy
   /** `wipe` is a kill after which the disk is empty. */
   | { readonly kind: 'kill' | 'wipe' | 'drain' | 'stall'; readonly nodes: readonly number[]; readonly forMs: number }
   /** The nodes lose touch with the others, but not with clients. */
@@ -67,6 +98,8 @@ export interface JudgeScenario {
 }
 
 export const NODES_MAX = 6;
+/** A slow node stalls this many times. */
+export const STALLS = 4;
 export const USERS_START_MS = 1_500;
 /** The time that nodes need to notice that one is down, or that it is back, for each preset of their timing. */
 export const NOTICE_MS = { local: 4_000, lan: 6_000 } as const;
