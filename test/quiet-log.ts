@@ -32,7 +32,12 @@ const AFTER_SHORT_STARVATION = [
   /^members that are away/,
   /^no other node (answers|stays)/,
   /^this node leaves with up to/,
-  /^(each write to|writes to the disk|fsync in) /,
+  // a restarted node has not joined yet when another one finds it at its old address
+  /so the two stay apart/,
+  // a development server has given up waiting for its child process
+  /^the process exited before `handleSignals`/,
+  // other tests use the same disk
+  /^(each write to|writes to the disk|fsync in|the disk of) /,
   /cannot keep up with them|the application did not answer/,
   // a worker whose call or lease has timed out
   /^group /,
