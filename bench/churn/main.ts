@@ -10,11 +10,12 @@ import { Command } from 'commander';
 import type { Chart } from '../harness/chart.js';
 import { originOf, run, wholeNumber } from '../harness/command.js';
 import { type Figure, figureTable, missedGoals } from '../harness/figures.js';
+import type { NodeMemory } from '../harness/node-memory.js';
 import { Progress } from '../harness/progress.js';
 import { type Remote, startRemote } from '../harness/remote.js';
 import { ResultFiles } from '../harness/report.js';
 import { median } from '../harness/stats.js';
-import type { ChurnNode, ChurnSample } from './node.js';
+import type { ChurnNode } from './node.js';
 import { SkippingClock } from './skipping-clock.js';
 import { churn, PER_HOUR, SECRETS } from './visitors.js';
 
@@ -36,10 +37,10 @@ interface Options {
 
 interface Hour {
   readonly hour: number;
-  readonly nodes: readonly ChurnSample[];
+  readonly nodes: readonly NodeMemory[];
 }
 
-type Lines = Readonly<Record<string, (sample: ChurnSample) => number>>;
+type Lines = Readonly<Record<string, (sample: NodeMemory) => number>>;
 
 /** These must be level. */
 const DATA_LINES: Lines = {
@@ -48,15 +49,15 @@ const DATA_LINES: Lines = {
 };
 const LINES: Lines = { 'heap and buffers': ({ heap, buffers }) => heap + buffers, ...DATA_LINES };
 
-function meanMiB({ nodes }: Hour, bytesOf: (sample: ChurnSample) => number): number {
+function meanMiB({ nodes }: Hour, bytesOf: (sample: NodeMemory) => number): number {
   return nodes.reduce((sum, sample) => sum + bytesOf(sample), 0) / nodes.length / MiB;
 }
 
 /** Compares the second halves of the last two days. */
 function figuresOf(hours: readonly Hour[], days: number): Figure[] {
-  const onDay = (day: number, bytesOf: (sample: ChurnSample) => number): number =>
+  const onDay = (day: number, bytesOf: (sample: NodeMemory) => number): number =>
     median(hours.filter(({ hour }) => Math.ceil(hour / 12) === 2 * day).map((hour) => meanMiB(hour, bytesOf)));
-  return Object.entries({ ...LINES, resident: ({ resident }: ChurnSample) => resident }).flatMap(([name, bytesOf]) => [
+  return Object.entries({ ...LINES, resident: ({ resident }: NodeMemory) => resident }).flatMap(([name, bytesOf]) => [
     { name: `${name}, on day ${days}`, value: onDay(days, bytesOf), unit: 'MiB' },
     {
       name: `${name}, growth since day ${days - 1}`,
