@@ -6,16 +6,16 @@ const ROOT = '/sys/fs/cgroup';
 /** Linux enforces a quota at its ticks, which are often 4 ms apart. So a tenth of a core needs a period of this length. */
 const PERIOD_MICROS = 40_000;
 
-const isVersion2 = (): boolean => existsSync(join(ROOT, 'cgroup.controllers'));
+export const isVersion2 = (): boolean => existsSync(join(ROOT, 'cgroup.controllers'));
 
-/** The directory of this process's group in the CPU controller. */
-export function ownGroup(): string {
-  const pattern = isVersion2() ? /^0::(.*)$/m : /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m;
-  return join(ROOT, isVersion2() ? '' : 'cpu', pattern.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1] ?? '');
+/** The directory of this process's group in the controller. */
+export function ownGroup(controller = 'cpu'): string {
+  const pattern = isVersion2() ? /^0::(.*)$/m : new RegExp(`^\\d+:(?:\\w+,)*${controller}(?:,\\w+)*:(.*)$`, 'm');
+  return join(ROOT, isVersion2() ? '' : controller, pattern.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1] ?? '');
 }
 
 /** In version 2, only the root may have both processes and groups with limits below it. */
-const parentGroup = (): string => (isVersion2() ? ROOT : ownGroup());
+export const parentGroup = (controller = 'cpu'): string => (isVersion2() ? ROOT : ownGroup(controller));
 
 /** Why this process cannot set quotas; undefined if it can. */
 export function whyNoQuotas(): string | undefined {
@@ -28,6 +28,14 @@ export function whyNoQuotas(): string | undefined {
   }
 }
 
+/** The files of a group that set a quota, with their contents. */
+export function cpuLimits(share: number, hasPriority = false): Record<string, string | number> {
+  const quota = Math.round(PERIOD_MICROS * share);
+  return isVersion2()
+    ? { 'cpu.max': `${quota} ${PERIOD_MICROS}`, ...(hasPriority && { 'cpu.weight': 10_000 }) }
+    : { 'cpu.cfs_period_us': PERIOD_MICROS, 'cpu.cfs_quota_us': quota, ...(hasPriority && { 'cpu.shares': 102_400 }) };
+}
+
 /** Gives each process, with all its threads, `share` of a core while `action` runs. With `hasPriority`, other processes give way. */
 export async function withQuotas<T>(
   pids: readonly number[],
@@ -35,10 +43,7 @@ export async function withQuotas<T>(
   action: () => Promise<T>,
   { hasPriority = false } = {},
 ): Promise<T> {
-  const quota = Math.round(PERIOD_MICROS * share);
-  const limits = isVersion2()
-    ? { 'cpu.max': `${quota} ${PERIOD_MICROS}`, ...(hasPriority && { 'cpu.weight': 10_000 }) }
-    : { 'cpu.cfs_period_us': PERIOD_MICROS, 'cpu.cfs_quota_us': quota, ...(hasPriority && { 'cpu.shares': 102_400 }) };
+  const limits = cpuLimits(share, hasPriority);
   const groups: string[] = [];
   const release = () => groups.forEach(removeGroup);
   // after Ctrl-C, this must run before the hook that kills the servers, because a dying process cannot leave its group
