@@ -1,7 +1,7 @@
 /**
  * Stops a user from filling this node with replicated keys. Only a channel's owner can refuse a key, and the owner may
  * have room when a copy has none. So each node reports the users whose keys take too much of its memory, and its peers
- * refuse their keys too. The reports are ephemeral messages, which earlier releases ignore.
+ * refuse their keys too. A node that is far beyond its budget has them refuse all keys. The reports are ephemeral messages, which earlier releases ignore.
  */
 
 import type { Entry } from '../../../wire/entry/entry.js';
@@ -37,7 +37,7 @@ export class HeavyKeyUsers {
   intercept({ channel, data }: Entry): boolean {
     if (channel !== HEAVY_USERS_CHANNEL) return false;
     const user: unknown = typeof data === 'string' ? JSON.parse(data) : null;
-    if (typeof user !== 'string' || user === '') return false;
+    if (typeof user !== 'string') return false;
     this.#reportedAt.set(user, this.#parts.slices.now);
     this.#parts.channels.store.keys.budget.setRefused(user, true);
     return true;

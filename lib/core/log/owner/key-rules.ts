@@ -16,6 +16,10 @@ const MEMORY_FULL = refusal(
   'keys-full',
   'keys take half of --history-memory on the owner; remove some, or raise it (in createNode: historyMemory)',
 );
+const FULL_ELSEWHERE = refusal(
+  'keys-full',
+  'keys take most of --history-memory on another node; remove some, or raise it there (in createNode: historyMemory)',
+);
 const SHARE_USED = refusal(
   'keys-full',
   'the memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory (in createNode: historyMemory)',
@@ -47,6 +51,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
     );
   const growth = growthOf(channelKeys, key, lengthOf(entry));
   if (growth <= 0 || keys.budget.admits(entry.user, growth)) return null;
+  if (keys.budget.isFullElsewhere) return FULL_ELSEWHERE;
   return isFromApp ? MEMORY_FULL : SHARE_USED;
 }
 

@@ -193,3 +193,48 @@ test('a reader of a pattern gets no refilled message twice', (t) => {
   cluster.join(LARGE, cluster.nodes[2]);
   t.deepEqual(shown(cluster.readAll('room:*', position).items), []);
 });
+
+for (const seed of [1, 2, 3]) {
+  test(`what a small node evicts stays on the larger ones, also through restarts (seed ${seed})`, (t) => {
+    const cluster = new RefillCluster([LARGE, LARGE, SMALL], seed);
+    const [a, b, small] = cluster.live as [TestNode, TestNode, TestNode];
+    // the small node forgets these channels altogether
+    const singles = Array.from({ length: 60 }, (_, i) => `single:${i}`);
+    for (const channel of singles) cluster.send(PADDING, { channel });
+    const check = (node: TestNode): void => {
+      t.deepEqual(cluster.heldBy(node), cluster.expected);
+      t.deepEqual(
+        singles.filter((name) => node.core.channels.store.channel(name)?.length !== 1),
+        [],
+      );
+    };
+    cluster.fill();
+    t.true(singles.every((name) => !small.core.channels.store.channel(name)?.length));
+    cluster.kill(b);
+    cluster.run(15_000);
+    const restarted = cluster.join(LARGE, b);
+    cluster.kill(small);
+    cluster.join(SMALL, small);
+    cluster.fill(40);
+    cluster.run(60_000);
+    for (const node of [a, restarted]) check(node);
+  });
+}
+
+test('large nodes refuse new keys while a small one has no room for their copies', (t) => {
+  const cluster = new RefillCluster([LARGE, LARGE, SMALL]);
+  const [large, , small] = cluster.live as [TestNode, TestNode, TestNode];
+  const names = Array.from({ length: 50 }, (_, i) => `state:${i}`);
+  const channel = names.find((name) => large.core.locate(name).owner.id === large.core.id)!;
+  const set = (key: number, value: string | null) => {
+    cluster.run(100);
+    return cluster.send(value, { channel, key: `k${key}` });
+  };
+  let count = 0;
+  while (count < 400 && set(count, PADDING).ok) count++;
+  t.like(set(count, PADDING), { code: 'keys-full' });
+  t.true(small.core.channels.store.keys.bytes < SMALL);
+  for (let key = 0; key < count / 2; key++) t.true(set(key, null).ok);
+  cluster.run(5_000);
+  t.true(set(count, PADDING).ok);
+});

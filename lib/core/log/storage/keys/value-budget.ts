@@ -7,6 +7,8 @@ import { bytesOfValue, type Newest } from './keys.js';
 
 /** Other nodes are asked to refuse a user who is in `#excess` here, and holds more than this share of the memory. */
 const HEAVY_USER_SHARE = 1 / 8;
+/** Other nodes are asked to refuse the app's keys too once the values take this multiple of their budget, as on a smaller machine. */
+const OVERFULL_FACTOR = 1.5;
 
 export class ValueBudget {
   readonly bytesMax: number;
@@ -33,7 +35,11 @@ export class ValueBudget {
 
   /** Whether this node, as the owner, accepts a value of the user that takes this much more. */
   admits(user: string, growth: number): boolean {
-    return !this.#refused.has(user) && this.#hasRoom(user, growth);
+    return !this.isFullElsewhere && !this.#refused.has(user) && this.#hasRoom(user, growth);
+  }
+
+  get isFullElsewhere(): boolean {
+    return this.#refused.has('');
   }
 
   setRefused(user: string, isRefused: boolean): void {
@@ -41,8 +47,9 @@ export class ValueBudget {
     else this.#refused.delete(user);
   }
 
-  /** The users whom other owners should refuse. */
+  /** The users whom other owners should refuse. '' stands for the app and all users. */
   *heavyUsers(): Iterable<string> {
+    if (this.#bytes > this.bytesMax * OVERFULL_FACTOR) yield '';
     for (const user of this.#excess.keys())
       if (this.#shares.heldBy(user) > this.bytesMax * HEAVY_USER_SHARE && !this.#hasRoom(user, 1)) yield user;
   }
