@@ -6,6 +6,7 @@ import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
 import { readChannelPatterns } from './channel-rules.js';
 import type { OptionSpec } from './kinds.js';
+import { defaultBudgets, machineMemory } from './machine-memory.js';
 import { Networks } from './networks.js';
 import { nodeUrlOf } from './node-url.js';
 import { DEFAULTS, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
@@ -47,6 +48,9 @@ export function completeOptions(
   // a channel keeps as many of the largest messages as it does by default
   if (given.historyBytes === undefined)
     complete['historyBytes'] = (DEFAULTS.historyBytes / DEFAULTS.messageSize) * (complete['messageSize'] as number);
+  const budgets = defaultBudgets(machineMemory(complete['workers'] as number));
+  for (const key of ['historyMemory', 'clientMemory'] as const)
+    if (given[key] === undefined) complete[key] = budgets[key];
   if (complete['advertise'] !== '') complete['advertise'] = readAdvertise(complete['advertise'] as string);
   const options = complete as unknown as NodeOptions;
   checkCombinations(options, appIdentifiesClients);

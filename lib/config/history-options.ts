@@ -32,7 +32,7 @@ export const HISTORY_OPTIONS = [
   option('historyMemory', {
     kind: { type: 'bytes', min: 16 * MiB, max: 64 * 1_024 * MiB },
     default: 256 * MiB,
-    help: 'memory for all history on this node, including copies; when it is full, the oldest messages are evicted',
+    help: 'memory for all history on this node, including copies; when it is full, the oldest messages are evicted; less by default below 2 GiB of memory',
   }),
   option('fillRate', {
     kind: { type: 'bytes', min: MiB, max: 1_024 * MiB },

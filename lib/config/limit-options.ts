@@ -67,6 +67,6 @@ export const LIMIT_OPTIONS = [
   option('clientMemory', {
     kind: { type: 'bytes', min: 8 * MiB, max: 64 * 1_024 * MiB },
     default: 256 * MiB,
-    help: 'memory for all client buffers; when it is full, the clients that use the most are disconnected',
+    help: 'memory for all client buffers; when it is full, the clients that use the most are disconnected; less by default below 2 GiB of memory',
   }),
 ];

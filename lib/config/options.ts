@@ -103,7 +103,7 @@ export interface NodeOptions {
   readonly historyAgeMs: number;
   /** Retention, presence and schemas by channel pattern. A channel uses the first pattern that matches it. */
   readonly channels: ChannelPatterns;
-  /** Maximum bytes of history that this node keeps for all channels, copies included. */
+  /** Maximum bytes of history that this node keeps for all channels, copies included. The default is lower on a small machine. */
   readonly historyMemory: number;
   /** How fast a joining node gets the existing history, in bytes per second from all other nodes together. */
   readonly fillRate: number;
@@ -207,7 +207,7 @@ export interface NodeOptions {
   readonly trustProxy: readonly string[];
   /** The largest `data` that this node accepts in a message, up to 1,000,000 bytes. `historyBytes` defaults to 16 times this. */
   readonly messageSize: number;
-  /** Memory for data that clients have not read yet, or not finished sending. */
+  /** Memory for data that clients have not read yet, or not finished sending. The default is lower on a small machine. */
   readonly clientMemory: number;
   /** Channels that one connection may read besides its user's own. */
   readonly clientChannels: number;

@@ -39,6 +39,7 @@ export interface ResolvedOptions {
   readonly json: boolean;
   /** Warnings about settings that keep clients out, and that seem lost. */
   readonly warnings: readonly string[];
+  readonly hasDefaultMemory: boolean;
 }
 
 /** The flags, the environment or the config file. Lists of layers begin with the one that wins. */
@@ -57,7 +58,12 @@ export async function resolveOptions(given: OptionSources): Promise<ResolvedOpti
     const options = completeOptions(values);
     const json = await firstValue({ name: 'json', kind: { type: 'flag' } }, layers);
     const sources = { environment, readsEnvironment: true, isInAppServer: false };
-    return { options, json: json === true, warnings: [...warnings, ...lostSettings(values, sources)] };
+    return {
+      options,
+      json: json === true,
+      warnings: [...warnings, ...lostSettings(values, sources)],
+      hasDefaultMemory: values.historyMemory === undefined,
+    };
   } catch (error) {
     throw error instanceof OptionError ? withFlagName(error) : error;
   }

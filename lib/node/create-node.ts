@@ -142,6 +142,7 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
     {
       isApp: true,
       accessWarnings: [...warnings, ...accessWarningsOf(options, given, complete)],
+      hasDefaultMemory: given.historyMemory === undefined,
       // `nuxt dev` starts a new thread while the old one closes
       mayHavePredecessor: mayStart !== undefined && !isMainThread,
       awaitsStart: () => awaitsStart,

@@ -36,7 +36,8 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   return running.catch((error: unknown) => reportFailure(error, json ? 'log' : 'text'));
 }
 
-async function runNode({ options: given, json, warnings }: ResolvedOptions, sources: OptionSources): Promise<number> {
+async function runNode(resolved: ResolvedOptions, sources: OptionSources): Promise<number> {
+  const { options: given, json, warnings, hasDefaultMemory } = resolved;
   const options = withOwnDirectory(given);
   tuneGarbageCollector();
   const startedAt = performance.now();
@@ -48,6 +49,7 @@ async function runNode({ options: given, json, warnings }: ResolvedOptions, sour
     {}, // not embedded in an app
     {
       accessWarnings: warnings,
+      hasDefaultMemory,
       onRefused: (refusal) => fail(refusalError(refusal)),
       onMemberChange: (change) => reporter.reportMember(change),
       onAdminAct: (act) => reporter.reportAct(act),

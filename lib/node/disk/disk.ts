@@ -1,14 +1,20 @@
 /** Stores history and the members of the cluster in the directory of `--data`. Without that option, both are only in memory. */
 
-import type { NodeOptions } from '../../config/options.js';
+import { MiB } from '../../config/kinds.js';
+import { DEFAULTS, type NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
 import type { NodePorts } from '../../core/host/ports.js';
 import type { Restored } from '../../core/log/ports.js';
 import type { Stats } from '../process/stats.js';
-import { describePostponedMemory } from './drop-reports.js';
+import { describePostponedMemory, describeRaisedMemory } from './drop-reports.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
 import { MembersFile } from './members-file.js';
 import { RetentionFile } from './retention-file.js';
+
+/** The most bytes in memory for each byte on disk, which small channels take. */
+const MEMORY_PER_DISK_BYTE = 16;
+/** Stored history gets this much room, so that even jobs alone are within a group's share of three quarters. */
+const STORED_MARGIN = 1.5;
 
 export class Disk {
   /** How much history `restore` found on disk; null before that, and without `--data`. */
@@ -24,18 +30,25 @@ export class Disk {
   }
 
   /** May raise `options.historyMemory` to that of the previous process. @throws Error if the directory cannot be used */
-  static async open(options: NodeOptions, stats: Stats, events: JournalFilesEvents): Promise<Disk> {
+  static async open(
+    options: NodeOptions,
+    stats: Stats,
+    events: JournalFilesEvents,
+    hasDefaultMemory = false,
+  ): Promise<Disk> {
     const journal = options.data === '' ? null : await JournalFiles.open(options.data, options, events, stats);
     try {
       const warn = (text: string): void => events.onWarning(text, /* isAlarm */ false);
       const members = await MembersFile.open(options.data, warn);
       const retention = await RetentionFile.open(options, warn);
-      const given = options.historyMemory;
+      const fitted = options.historyMemory;
+      const given = hasDefaultMemory && journal ? Math.max(fitted, memoryToKeep(journal, retention)) : fitted;
+      if (given > fitted) events.onWarning(describeRaisedMemory(fitted, given), true);
       const hasPeers = options.seeds.length > 0 || (members.read()?.members.length ?? 0) > 0;
       // A `--history-memory` that is too small for the stored history applies only at the second start in a row,
       // because a rolling restart with it would evict the same messages from every copy. Without peers it applies at
       // once. The options are changed in place, because the journal already has this object.
-      if (hasPeers) Object.assign(options, { historyMemory: await retention.memoryFor(given) });
+      Object.assign(options, { historyMemory: hasPeers ? await retention.memoryFor(given) : given });
       if (options.historyMemory !== given)
         events.onWarning(describePostponedMemory(given, options.historyMemory), true);
       return new Disk(journal, members, retention);
@@ -74,4 +87,13 @@ export class Disk {
     // last, because it releases the lock on the directory
     await this.#journal?.close();
   }
+}
+
+/** The `historyMemory` that keeps the stored history, but no more than the previous process or a large machine has by default. */
+function memoryToKeep({ files }: JournalFiles, { saved, lastHeld }: RetentionFile): number {
+  // `lastHeld` does not cover imported files, such as a restored backup
+  const uncounted = files.filter(({ kind }) => lastHeld === null || kind === 'import');
+  const uncountedBytes = MEMORY_PER_DISK_BYTE * uncounted.reduce((sum, { bytes }) => sum + bytes, 0);
+  const counted = Math.min((lastHeld?.bytes ?? 0) * STORED_MARGIN, saved?.historyMemory ?? Number.POSITIVE_INFINITY);
+  return Math.min(DEFAULTS.historyMemory, Math.ceil((counted + uncountedBytes) / MiB) * MiB);
 }

@@ -29,3 +29,8 @@ export function describePostponedMemory(bytes: number, bytesBefore: number): str
   const [given, kept] = [bytes, bytesBefore].map((size) => Math.round(size / 2 ** 20));
   return `--history-memory (${given} MiB) is too small for the stored messages, so this node keeps its ${kept} MiB for now; correct the option, or restart the node once more to drop the oldest messages`;
 }
+
+export function describeRaisedMemory(fittingBytes: number, bytes: number): string {
+  const [fitting, raised] = [fittingBytes, bytes].map((size) => Math.round(size / 2 ** 20));
+  return `this machine has room for ${fitting} MiB of history, but the node takes ${raised} MiB to keep its stored messages, and may run out of memory; give it more, or set --history-memory to ${fitting}MiB to drop the oldest messages`;
+}

@@ -17,6 +17,8 @@ export interface Starter {
   readonly isApp?: boolean;
   /** How the options leave the node more open than they were probably meant to. The log and the console show these. */
   readonly accessWarnings?: readonly string[];
+  /** `historyMemory` was fitted to the machine, so the node raises it if the stored history needs more. */
+  readonly hasDefaultMemory?: boolean;
   /** If present, clients that come without a proxy may fail over to other nodes (direct-urls.ts). */
   readonly failover?: { readonly usesCookies: boolean } | undefined;
   /** If true, the node waits for `data` and `adminPort` to be released, instead of failing. */

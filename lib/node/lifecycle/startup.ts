@@ -1,7 +1,9 @@
 /** Opens what a node needs before it can run a core: its ports, its identity, its disk, its keys and its sources. */
 
+import { budgetWarnings, machineMemory } from '../../config/machine-memory.js';
 import type { NodeId } from '../../wire/ids.js';
 import { Disk } from '../disk/disk.js';
+import type { JournalFilesEvents } from '../disk/journal-files.js';
 import { type Identity, loadIdentity } from '../peers/identity.js';
 import { createLog, type Log } from '../process/log.js';
 import { platformWarnings } from '../process/platform-warnings.js';
@@ -79,6 +81,7 @@ export class Startup {
     const [identity, url] = await Promise.all([this.#write(() => loadIdentity(options)), this.#listening]);
     const { id } = identity;
     this.#self = { id, url, log: createLog(id, (text) => warnings.alarm(text, id)) };
+    for (const text of budgetWarnings(options, machineMemory(options.workers))) warnings.warn(text);
     const disk = await this.#write(async () => {
       this.#disk = await this.#openDisk();
       return this.#disk;
@@ -117,13 +120,14 @@ export class Startup {
   }
 
   #openDisk(): Promise<Disk> {
-    const { options, stats, log, warnings, scheduler, lifecycle } = this.#parts;
-    return Disk.open(options, stats, {
+    const { options, stats, log, warnings, scheduler, lifecycle, starter } = this.#parts;
+    const events: JournalFilesEvents = {
       onWarning: (text, isAlarm) => (isAlarm ? log('alarm', text) : warnings.warn(text)),
       onFailure: (error) => lifecycle.onFailure(error),
       onSynced: () => scheduler.requestFlush(),
       onAppended: (slowWriteMs) => scheduler.onWrite(slowWriteMs, lifecycle.run.core.slices),
-    });
+    };
+    return Disk.open(options, stats, events, starter.hasDefaultMemory);
   }
 
   async #loadSources(context: AllContexts): Promise<Sources> {

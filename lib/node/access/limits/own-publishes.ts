@@ -2,12 +2,16 @@
 
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
+import { MiB } from '../../../config/kinds.js';
+import { isMemoryShort } from '../../../config/machine-memory.js';
 import { Deque } from '../../../core/runtime/memory/deque.js';
 import type { CoreAccess } from '../../process/core-queries.js';
 import type { Intake, IntakeWaiter } from './intake.js';
 
 /** About the memory that a waiting call takes besides its data. */
 const CALL_BYTES = 1_024;
+/** Beyond this size, the queue grows only while the process has memory to spare. */
+const ALWAYS_QUEUED_BYTES = 8 * MiB;
 const LEASE_CHECK_MS = 10;
 
 interface WaitingCall {
@@ -24,6 +28,8 @@ export class OwnPublishes implements IntakeWaiter {
   readonly #queue = new Deque<WaitingCall>();
   readonly #retries = new Deque<WaitingCall>();
   #bytes = 0;
+  /** Whether memory was short when the queue had this size. A look at the memory costs too much for each call. */
+  #lastLook = { mebibytes: 0, isShort: false };
 
   readonly #node: () => CoreAccess;
   #leaseMissingSince: number | null = null;
@@ -47,7 +53,11 @@ export class OwnPublishes implements IntakeWaiter {
 
   /** If true, the app's further calls must be refused. Sources need not check this, because each has only one batch in flight. */
   get isFull(): boolean {
-    return this.#bytes + this.#count * CALL_BYTES >= LIMITS.ownPublishesBytesMax;
+    const bytes = this.#bytes + this.#count * CALL_BYTES;
+    if (bytes < ALWAYS_QUEUED_BYTES) return false;
+    const mebibytes = Math.floor(bytes / MiB);
+    if (mebibytes !== this.#lastLook.mebibytes) this.#lastLook = { mebibytes, isShort: isMemoryShort() };
+    return this.#lastLook.isShort || bytes >= LIMITS.ownPublishesBytesMax;
   }
 
   /** Calls `publish` in its turn, which may be at once. Retries go first, because they are older. `publish` may reject, but must not throw. */

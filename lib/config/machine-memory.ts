@@ -1,0 +1,79 @@
+/** Fits the budgets for history and for slow clients to the machine, by the formula in docs/sizing.md. */
+import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+import { MiB } from './kinds.js';
+import { DEFAULTS, type NodeOptions } from './options.js';
+import { formatBytes } from './values.js';
+
+/** What the app, the node's code, connections and publishes in flight take besides the two budgets. */
+const BASE_BYTES = 350 * MiB;
+/** The resident bytes for each byte of a history of small channels or keys, including their garbage on the heap. */
+const RESIDENT_FACTOR = 4;
+/** Small channels and keys take up to 1.5 times their counted size on the heap, so this leaves over half of it to the app. */
+const HEAP_FACTOR = 4;
+/** The smallest `historyMemory`. Budgets are multiples of it, so that machines of one type get the same despite small differences. */
+const STEP_BYTES = 16 * MiB;
+/** Memory is short above these shares of its limits. V8 needs room to collect the heap, and gives up before it is full. */
+const SHORT_SHARE = { total: 0.85, heap: 0.7 } as const;
+const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g;
+
+export interface MachineMemory {
+  /** The limit of the container, or else the memory of the machine. */
+  readonly totalBytes: number;
+  /** The limit of the JavaScript heap. */
+  readonly heapBytes: number;
+}
+
+type Budgets = Pick<NodeOptions, 'historyMemory' | 'clientMemory'>;
+
+/** The memory of one of `workers` processes that share the machine. */
+export function machineMemory(workers = 1): MachineMemory {
+  // without a limit, the result is 0, undefined or 2^64, depending on the runtime
+  const containerBytes = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
+  return { totalBytes: Math.min(containerBytes, totalmem()) / workers, heapBytes: heapLimit() };
+}
+
+function heapLimit(): number {
+  // Bun's heap has no limit of its own
+  if (process.versions['bun'] !== undefined) return Number.POSITIVE_INFINITY;
+  // V8's figure includes the young generation, which may be larger than an old one that the flag has limited
+  const flag = [...`${process.env['NODE_OPTIONS']} ${process.execArgv}`.matchAll(OLD_SPACE_FLAG)].at(-1);
+  return Math.min(getHeapStatistics().heap_size_limit, Number(flag?.[1]) * MiB || Number.POSITIVE_INFINITY);
+}
+
+export function isMemoryShort(): boolean {
+  const { totalBytes, heapBytes } = machineMemory();
+  const isHeapShort = getHeapStatistics().used_heap_size > heapBytes * SHORT_SHARE.heap;
+  return isHeapShort || process.memoryUsage.rss() > totalBytes * SHORT_SHARE.total;
+}
+
+/** The largest budgets that fit whatever fills them, up to the usual defaults. */
+export function defaultBudgets({ totalBytes, heapBytes }: MachineMemory): Budgets {
+  const bytes = (totalBytes - BASE_BYTES) / (RESIDENT_FACTOR + 1);
+  return {
+    historyMemory: roundDown(Math.min(DEFAULTS.historyMemory, bytes, heapBytes / HEAP_FACTOR)),
+    clientMemory: roundDown(Math.min(DEFAULTS.clientMemory, bytes)),
+  };
+}
+
+/** Warnings about budgets that the process may not survive. They allow for twice the history that is safe with any content. */
+export function budgetWarnings({ historyMemory, clientMemory }: Budgets, machine: MachineMemory): string[] {
+  const { totalBytes, heapBytes } = machine;
+  const spareBytes = totalBytes - BASE_BYTES;
+  const client = Math.min(clientMemory, roundDown(spareBytes / 2));
+  const [ofTotal, ofHeap] = [(spareBytes - client) / RESIDENT_FACTOR, heapBytes / HEAP_FACTOR];
+  const history = roundDown(Math.min(ofTotal, ofHeap));
+  const total = `the ${Math.round(totalBytes / MiB)} MiB of memory that this process has`;
+  const heap = `a JavaScript heap of ${Math.round(heapBytes / MiB)} MiB`;
+  const warning = (flag: string, bytes: number, limit: string, fitting: number): string =>
+    `${flag} (${formatBytes(bytes)}) does not fit into ${limit}, so the process may die before it is full; ` +
+    `set it to ${formatBytes(fitting)}, or give the process more`;
+  return [
+    historyMemory > 2 * history && warning('--history-memory', historyMemory, ofHeap < ofTotal ? heap : total, history),
+    clientMemory > 2 * client && warning('--client-memory', clientMemory, total, client),
+  ].filter((text) => text !== false);
+}
+
+function roundDown(bytes: number): number {
+  return Math.max(1, Math.floor(bytes / STEP_BYTES)) * STEP_BYTES;
+}

@@ -1,0 +1,72 @@
+/** Apps with default options in a process whose heap is small. `npm run bench -- small-machine` uses real containers. */
+import { execFile } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import test from 'ava';
+
+const ENTRY = new URL('../../lib/index.js', import.meta.url).href;
+
+/** Runs the body of a function with `node`, and resolves with what it returns, the history memory and the log. */
+async function runApp(heapMiB: number, options: object, body: string) {
+  const program = `
+    const node = await (await import('${ENTRY}')).createNode({ port: 0, slots: 256, ...${JSON.stringify(options)} });
+    const result = await (async () => { ${body} })();
+    await node.close();
+    console.log(JSON.stringify({ result, memoryMiB: node.options.historyMemory / 2 ** 20 }));`;
+  const args = [`--max-old-space-size=${heapMiB}`, '--input-type=module', '--eval', program];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args);
+  return { ...JSON.parse(stdout), log: stderr };
+}
+
+test.serial('a node evicts small channels before they fill the heap, and says so', async (t) => {
+  const { memoryMiB, log } = await runApp(
+    80,
+    {},
+    `for (let from = 0; from < 60_000; from += 500)
+       await Promise.all(Array.from({ length: 500 }, (_, i) => node.publish('order:' + (from + i), 1)));`,
+  );
+  t.is(memoryMiB, 16);
+  t.regex(log, /`historyMemory` \(16 MiB\) is full/);
+});
+
+test.serial('publishes that the app does not await are refused before they fill the heap', async (t) => {
+  const { result } = await runApp(
+    128,
+    {},
+    `const outcomes = new Set();
+     for (let from = 0; from < 200_000 && !outcomes.has('overloaded'); from += 1_000) {
+       for (let i = 0; i < 1_000; i++) node.publish('news', 1).catch(({ code }) => outcomes.add(code));
+       // lets refusals arrive, but gives the node no turn
+       for (let i = 0; i < 20; i++) await null;
+     }
+     return [...outcomes];`,
+  );
+  t.deepEqual(result, ['overloaded']);
+});
+
+test.serial('stored history that exceeds the default of a smaller machine stays until the option is set', async (t) => {
+  const data = await mkdtemp(join(tmpdir(), 'halod-small-'));
+  t.teardown(() => rm(data, { recursive: true }));
+  const count = 'return node.core.channels.store.sizes.entries;';
+  const fill = `for (let i = 0; i < 400; i++) await node.publish('file:' + i, 'x'.repeat(50_000)); ${count}`;
+  t.like(await runApp(1_024, { data }, fill), { result: 400, memoryMiB: 256 });
+
+  for (const lacksRecord of [false, false, true]) {
+    // as in a directory of an early release, or a restored one
+    if (lacksRecord) await rm(join(data, 'last-held'));
+    const { result, log } = await runApp(80, { data }, count);
+    t.is(result, 400);
+    t.regex(log, /has room for 16 MiB of history, but the node takes \d+ MiB .* set `historyMemory` to 16MiB/);
+  }
+
+  const { result, log } = await runApp(80, { data, historyMemory: '16MiB' }, count);
+  t.regex(log, new RegExp(`this start drops about ${400 - result} stored messages`));
+});
+
+test.serial('a history memory that cannot fit gets a warning with a size that can', async (t) => {
+  const { memoryMiB, log } = await runApp(128, { historyMemory: '256MiB' }, '');
+  t.is(memoryMiB, 256);
+  t.regex(log, /`historyMemory` \(256MiB\) does not fit into a JavaScript heap of 128 MiB.* set it to 32MiB/);
+});
