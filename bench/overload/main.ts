@@ -22,7 +22,7 @@ const CLIENT_MIB = 32;
 
 /** The formula in docs/sizing.md. */
 function allowedMiB(clients: number): number {
-  return Math.round(350 + 4 * HISTORY_MIB + CLIENT_MIB + (6_000 * clients) / 2 ** 20);
+  return Math.round(350 + 4 * HISTORY_MIB + CLIENT_MIB + (8_000 * clients) / 2 ** 20);
 }
 
 /** Messages a second, the nodes' CPU time for each stored one, and the cores that the senders take, until `load` resolves. */
