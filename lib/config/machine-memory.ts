@@ -9,7 +9,7 @@ import { formatBytes } from './values.js';
 const BASE_BYTES = 350 * MiB;
 /** The resident bytes for each byte of a history of small channels or keys, including their garbage on the heap. */
 const RESIDENT_FACTOR = 4;
-/** Small channels and keys take up to 1.5 times their counted size on the heap, so this leaves over half of it to the app. */
+/** Small channels and keys take more of the heap than they count for, and the app needs its part too. */
 const HEAP_FACTOR = 4;
 /** The smallest `historyMemory`. Budgets are multiples of it, so that machines of one type get the same despite small differences. */
 const STEP_BYTES = 16 * MiB;
