@@ -45,7 +45,9 @@ export async function withQuotas<T>(
 ): Promise<T> {
   const limits = cpuLimits(share, hasPriority);
   const groups: string[] = [];
-  const release = () => groups.forEach(removeGroup);
+  const release = () => {
+    for (const group of groups) removeGroup(group);
+  };
   // after Ctrl-C, this must run before the hook that kills the servers, because a dying process cannot leave its group
   process.prependOnceListener('exit', release);
   try {
@@ -72,8 +74,8 @@ function moveTo(group: string, pid: number | string): void {
   }
 }
 
-function removeGroup(group: string): void {
+export function removeGroup(group: string, controller = 'cpu'): void {
   for (const pid of readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean))
-    moveTo(ownGroup(), pid);
+    moveTo(ownGroup(controller), pid);
   rmdirSync(group);
 }

@@ -39,6 +39,8 @@ const { port, ownMiB, options }: AppSetup = JSON.parse(process.argv[2]!);
 const ownData = Array.from({ length: ownMiB * 128 }, () => new Array<number>(1_024).fill(0.5));
 const app = express().use(express.json());
 const server = app.listen(port, '127.0.0.1');
+// otherwise a request could meet a connection that is just being closed, which would look like a crash
+server.keepAliveTimeout = 0;
 const halod = await createNode({ server, ...options });
 
 app.get('/own', (_, res) => res.json(ownData.length));

@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { WebSocket } from 'ws';
+import { describeExit } from '../../lib/cli/start/processes.js';
 import { oneOrMore, run, wholeNumber } from '../harness/command.js';
 import { whyNoQuotas } from '../harness/cpu-quota.js';
 import { API_KEY, CLUSTER_SECRET } from '../harness/credentials.js';
@@ -12,10 +13,10 @@ import { describeMachine } from '../harness/machine.js';
 import { peakMiB } from '../harness/proc.js';
 import { Progress } from '../harness/progress.js';
 import { table } from '../harness/report.js';
-import { freePort, killServers, startServer } from '../harness/servers.js';
+import { freePort, startServer } from '../harness/servers.js';
 import { until } from '../torture/harness/cluster.js';
 import type { AppSetup, AppState, Batch, Outcomes } from './app.js';
-import { Container } from './container.js';
+import { createContainer } from './container.js';
 
 const MiB = 2 ** 20;
 const APP = fileURLToPath(new URL('app.js', import.meta.url));
@@ -133,9 +134,9 @@ async function openSlowReaders(url: string): Promise<void> {
   }
 }
 
-async function startInstances(containers: readonly Container[], { own, historyMemory }: Options): Promise<Instance[]> {
+async function startInstances({ memory, cores, own, historyMemory }: Options): Promise<Instance[]> {
   const instances: Instance[] = [];
-  for (const container of containers) {
+  for (const name of ['a', 'b', 'c']) {
     const port = await freePort();
     const seeds = instances.map(({ url }) => new URL(url).host);
     const options = {
@@ -145,7 +146,9 @@ async function startInstances(containers: readonly Container[], { own, historyMe
       ...(historyMemory && { historyMemory: historyMemory * MiB }),
     };
     const setup: AppSetup = { port, ownMiB: own, options };
-    const { pid } = await startServer(container.wrap([process.execPath, APP, JSON.stringify(setup)]), port);
+    const container = createContainer(name, memory * MiB, cores);
+    const { pid, exited } = await startServer([...container, process.execPath, APP, JSON.stringify(setup)], port);
+    void exited.then((exit) => console.error(`the app ${name} ${describeExit(exit)}`));
     const url = `http://127.0.0.1:${port}`;
     await until('the node is ready', 120_000, async () => (await fetch(`${url}/halod/readyz`)).ok);
     instances.push({ url, pid });
@@ -197,7 +200,9 @@ async function measure(instances: readonly Instance[], fill: Fill, progress: Pro
   const [outcomes, ...waits] = await Promise.all([
     publishing,
     ...instances.map((one) => slowestAnswerMs(one, () => isDone)),
-  ]).catch((error: Error) => {
+  ]).catch(async (error: Error) => {
+    // leaves time to print how the app has ended
+    await pause(1_000);
     throw new Error(`${fill.title}: an app has died or stopped answering (${error.cause ?? error.message})`);
   });
   const { channels, entries, closedSlow } = await call<AppState>(`${url}/state`);
@@ -219,33 +224,27 @@ const command = new Command('npm run bench -- small-machine')
 await run<Options>(command, async (options) => {
   const obstacle = whyNoQuotas();
   if (obstacle !== undefined) throw new Error(obstacle);
-  const containers = ['a', 'b', 'c'].map((name) => new Container(name, options.memory * MiB, options.cores));
-  try {
-    const instances = await startInstances(containers, options);
-    const { historyMemory, heapLimit } = await call<AppState>(`${instances[0]!.url}/state`);
-    console.log(
-      `${describeMachine()}\nA heap of ${Math.round(heapLimit / MiB)} MiB, and a history memory of ${historyMemory / MiB} MiB\n`,
-    );
-    const fills = FILLS.filter(({ prefix }) => options.fills.includes(prefix));
-    const progress = new Progress(fills.length);
-    const rows: (string | number)[][] = [];
-    for (const fill of fills) rows.push(await measure(instances, fill, progress));
-    console.log(
-      table(
-        [
-          'Filled with',
-          'Outcomes',
-          'Channels held',
-          'Messages held',
-          'Peak so far, MiB',
-          "Slowest answer of the app's route, ms",
-        ],
-        rows,
-      ),
-    );
-    return true;
-  } finally {
-    await killServers();
-    for (const container of containers) container.remove();
-  }
+  const instances = await startInstances(options);
+  const { historyMemory, heapLimit } = await call<AppState>(`${instances[0]!.url}/state`);
+  console.log(
+    `${describeMachine()}\nA heap of ${Math.round(heapLimit / MiB)} MiB, and a history memory of ${historyMemory / MiB} MiB\n`,
+  );
+  const fills = FILLS.filter(({ prefix }) => options.fills.includes(prefix));
+  const progress = new Progress(fills.length);
+  const rows: (string | number)[][] = [];
+  for (const fill of fills) rows.push(await measure(instances, fill, progress));
+  console.log(
+    table(
+      [
+        'Filled with',
+        'Outcomes',
+        'Channels held',
+        'Messages held',
+        'Peak so far, MiB',
+        "Slowest answer of the app's route, ms",
+      ],
+      rows,
+    ),
+  );
+  return true;
 });
