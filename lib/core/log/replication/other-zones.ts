@@ -38,11 +38,6 @@ export class OtherZones {
     return this.#required.length > 0;
   }
 
-  /** Whether a node in another zone can be reached. */
-  get areReached(): boolean {
-    return this.#reachesZone;
-  }
-
   /** There are members in other zones, but none can be reached. */
   get areLost(): boolean {
     return this.#members.size > 0 && !this.#reachesZone;
