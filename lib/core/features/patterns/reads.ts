@@ -40,6 +40,8 @@ const STREAMS_PER_PATTERN = 4;
 const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** How many bytes of items that were already read the windows keep for slower readers: per window, and in total. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
+/** Together the windows also take at most this share of the memory for history, which follows the size of the machine. */
+const WINDOWS_SHARE = 1 / 4;
 const CHECK_MS = 100;
 /** A round costs a frame to and from every node. So once `readers` reads have waited for a stream together, it gets one round per `everyMs`, after a `burst`. */
 const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
@@ -427,7 +429,9 @@ export class PatternReads {
     const wantsItems = [...reads].some((read) => needsItems(read, stream));
     const isUrgent = stream.isOpening || (wantsItems && stream.isCatchingUp);
     if (!isUrgent && this.#throttle(served)) return;
-    const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
+    const { historyBytesPerNode } = this.#parts.channels.store.options;
+    const allBytes = Math.min(WINDOW_BYTES.all, historyBytesPerNode * WINDOWS_SHARE);
+    const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, allBytes / this.#served.size) : 0;
     const slowest = places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window?.upTo ?? 0));
     window?.trim(bytesMax, slowest);
     served.readers.pullingSince ??= this.#parts.slices.now;
