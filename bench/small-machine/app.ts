@@ -4,14 +4,14 @@ import { getHeapStatistics } from 'node:v8';
 import express from 'express';
 import { type CreateNodeOptions, createNode, type HalodError } from '../../lib/index.js';
 
-export interface AppSetup {
+export interface SmallAppSetup {
   readonly port: number;
   readonly ownMiB: number;
   readonly options: Pick<CreateNodeOptions, 'seeds' | 'apiKey' | 'clusterSecret' | 'historyMemory'>;
 }
 
 /** Publishes the messages with the numbers `from` to `from + count`, without waiting for one before the next. */
-export interface Batch {
+export interface MessageRange {
   /** Message n goes to the channel `${prefix}:${n % channels}`. */
   readonly prefix: string;
   readonly channels: number;
@@ -24,7 +24,7 @@ export interface Batch {
 /** How many publishes were `stored`, or failed with each code. */
 export type Outcomes = Record<string, number>;
 
-export interface AppState {
+export interface HeldByNode {
   readonly historyMemory: number;
   readonly heapLimit: number;
   readonly channels: number;
@@ -34,7 +34,7 @@ export interface AppState {
 
 const PUBLISHES_PER_TURN = 500;
 
-const { port, ownMiB, options }: AppSetup = JSON.parse(process.argv[2]!);
+const { port, ownMiB, options }: SmallAppSetup = JSON.parse(process.argv[2]!);
 // each array takes 8 KiB
 const ownData = Array.from({ length: ownMiB * 128 }, () => new Array<number>(1_024).fill(0.5));
 const app = express().use(express.json());
@@ -48,7 +48,7 @@ app.get('/own', (_, res) => res.json(ownData.length));
 app.get('/state', (_, res) => {
   const { channels, entries } = halod.core.channels.store.sizes;
   const [{ historyMemory }, { closedSlow }] = [halod.options, halod.stats];
-  const state: AppState = {
+  const state: HeldByNode = {
     historyMemory,
     heapLimit: getHeapStatistics().heap_size_limit,
     channels,
@@ -59,7 +59,7 @@ app.get('/state', (_, res) => {
 });
 
 app.post('/publish', async (req, res) => {
-  const { prefix, channels, bytes, hasKeys, from, count }: Batch = req.body;
+  const { prefix, channels, bytes, hasKeys, from, count }: MessageRange = req.body;
   const outcomes: Outcomes = {};
   let left = count;
   const note = (outcome: string): void => {

@@ -15,7 +15,7 @@ import { Progress } from '../harness/progress.js';
 import { table } from '../harness/report.js';
 import { freePort, startServer } from '../harness/servers.js';
 import { until } from '../torture/harness/cluster.js';
-import type { AppSetup, AppState, Batch, Outcomes } from './app.js';
+import type { HeldByNode, MessageRange, Outcomes, SmallAppSetup } from './app.js';
 import { createContainer } from './container.js';
 
 const MiB = 2 ** 20;
@@ -37,7 +37,7 @@ interface Instance {
   readonly pid: number;
 }
 
-interface Fill extends Omit<Batch, 'from'> {
+interface Fill extends Omit<MessageRange, 'from'> {
   readonly title: string;
   /** How many messages are published, for a history memory of this many bytes. */
   total(historyMemory: number): number;
@@ -145,7 +145,7 @@ async function startInstances({ memory, cores, own, historyMemory }: Options): P
       clusterSecret: CLUSTER_SECRET,
       ...(historyMemory && { historyMemory: historyMemory * MiB }),
     };
-    const setup: AppSetup = { port, ownMiB: own, options };
+    const setup: SmallAppSetup = { port, ownMiB: own, options };
     const container = createContainer(name, memory * MiB, cores);
     const { pid, exited } = await startServer([...container, process.execPath, APP, JSON.stringify(setup)], port);
     void exited.then((exit) => console.error(`the app ${name} ${describeExit(exit)}`));
@@ -168,7 +168,7 @@ async function publish(
   const publishAt = async ({ url }: Instance): Promise<void> => {
     while (next < total) {
       progress.show(`${fill.title}: ${Math.round((100 * next) / total)} %`);
-      const batch: Batch = { ...fill, from: next };
+      const batch: MessageRange = { ...fill, from: next };
       next += fill.count;
       for (const [outcome, count] of Object.entries(await call<Outcomes>(`${url}/publish`, 'POST', batch)))
         outcomes[outcome] = (outcomes[outcome] ?? 0) + count;
@@ -191,7 +191,7 @@ async function slowestAnswerMs({ url }: Instance, isDone: () => boolean): Promis
 
 async function measure(instances: readonly Instance[], fill: Fill, progress: Progress): Promise<(string | number)[]> {
   const { url } = instances[0]!;
-  const before = await call<AppState>(`${url}/state`);
+  const before = await call<HeldByNode>(`${url}/state`);
   await fill.prepare?.(url);
   let isDone = false;
   const publishing = publish(instances, fill, fill.total(before.historyMemory), progress).finally(() => {
@@ -205,7 +205,7 @@ async function measure(instances: readonly Instance[], fill: Fill, progress: Pro
     await pause(1_000);
     throw new Error(`${fill.title}: an app has died or stopped answering (${error.cause ?? error.message})`);
   });
-  const { channels, entries, closedSlow } = await call<AppState>(`${url}/state`);
+  const { channels, entries, closedSlow } = await call<HeldByNode>(`${url}/state`);
   const peak = Math.round(Math.max(...instances.map(({ pid }) => peakMiB(pid))));
   progress.done(`${fill.title}: at most ${peak} MiB so far`);
   const counts = Object.entries({ ...outcomes, 'readers disconnected': closedSlow - before.closedSlow });
@@ -225,7 +225,7 @@ await run<Options>(command, async (options) => {
   const obstacle = whyNoQuotas();
   if (obstacle !== undefined) throw new Error(obstacle);
   const instances = await startInstances(options);
-  const { historyMemory, heapLimit } = await call<AppState>(`${instances[0]!.url}/state`);
+  const { historyMemory, heapLimit } = await call<HeldByNode>(`${instances[0]!.url}/state`);
   console.log(
     `${describeMachine()}\nA heap of ${Math.round(heapLimit / MiB)} MiB, and a history memory of ${historyMemory / MiB} MiB\n`,
   );
