@@ -12,9 +12,9 @@ import {
 } from '../../config/storage-options.js';
 import { formatBytes } from '../../config/values.js';
 import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from '../../core/log/storage/dead-letter-limits.js';
+import type { BackupContent } from '../../node/disk/backup-content.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
-import type { BackupContent } from './backup-content.js';
 
 const HOUR = 3_600 * SECOND;
 /** The time allowed for starting the node. A message that expires within it counts as expired. */

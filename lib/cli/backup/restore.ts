@@ -4,6 +4,7 @@ import { existsSync, lchownSync, readdirSync, rmdirSync, rmSync, statSync } from
 import { chmod, copyFile, mkdir, truncate } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { joinRevocations, REVOCATIONS_FILE, RevocationFile } from '../../node/access/auth/revocation-file.js';
+import { BackupContent } from '../../node/disk/backup-content.js';
 import { type EndMark, hasEndMark, parseEndMark } from '../../node/disk/backup-file.js';
 import {
   checkFormat,
@@ -24,7 +25,6 @@ import { nodeDirectories } from '../start/data-layout.js';
 import { flagsOf, quoted } from '../start/start-command.js';
 import { undoOnFailure } from '../undo.js';
 import { shortcomingsOf } from './backup.js';
-import { BackupContent } from './backup-content.js';
 import { optionsToKeep } from './restore-options.js';
 
 interface Backup {
