@@ -58,8 +58,11 @@ test.serial('stored history that exceeds the default of a smaller machine stays 
     if (lacksRecord) await rm(join(data, 'last-held'));
     const { result, log } = await runApp(80, { data }, count);
     t.is(result, 400);
-    t.regex(log, /has room for 16 MiB of history, but the node takes \d+ MiB .* set `historyMemory` to 16MiB/);
+    t.regex(log, /has room for 16 MiB of history, but the node takes (29|30) MiB .* set `historyMemory` to 16MiB/);
   }
+
+  await rm(join(data, 'last-held'));
+  t.like(await runApp(128, { data }, count), { result: 400, memoryMiB: 32, log: '' }, 'no alarm if it fits');
 
   const { result, log } = await runApp(80, { data, historyMemory: '16MiB' }, count);
   t.regex(log, new RegExp(`this start drops about ${400 - result} stored messages`));

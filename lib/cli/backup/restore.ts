@@ -16,7 +16,6 @@ import {
   syncToDisk,
 } from '../../node/disk/directory.js';
 import type { Header } from '../../node/disk/header.js';
-import { Format1Converter } from '../../node/disk/legacy.js';
 import { DirectoryInUseError, lockDirectory } from '../../node/disk/lock.js';
 import { type Damage, frameOf, readHeader, recordsOf } from '../../node/disk/records.js';
 import { CommandError, UsageError } from '../failure.js';
@@ -48,7 +47,7 @@ export async function runRestore(
   checkFormat(data); // throws if a later release wrote the directory, or if it cannot be read
   const content = new BackupContent();
   const backup = readBackup(file, content);
-  const hasOtherHistory = addHistoryOf(data, content);
+  const hasOtherHistory = existsSync(data) && content.addFiles(journalFilesIn(data));
   const kept = optionsToKeep(content, { stated: backup.end?.options ?? [], hasOtherHistory }, Date.now());
   await install(backup, data);
 
@@ -93,19 +92,6 @@ function readBackup(file: string, content: BackupContent): Backup {
   const needsEndMark = hasEndMark(header);
   if (end === null && needsEndMark) throw new CommandError('damaged', `${file} was cut short: it has no end mark`);
   return { file, header, end, historyBytes };
-}
-
-/** Adds the directory's history to `content`, and returns whether there is any. The node reports damage at its start. */
-function addHistoryOf(data: string, content: BackupContent): boolean {
-  const converter = new Format1Converter();
-  let hasHistory = false;
-  for (const { path } of existsSync(data) ? journalFilesIn(data) : []) {
-    for (const record of recordsOf(path, /* onDamage */ () => undefined, converter)) {
-      content.add(record);
-      hasHistory = true;
-    }
-  }
-  return hasHistory;
 }
 
 async function install(backup: Backup, data: string): Promise<void> {

@@ -10,6 +10,8 @@ import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import { HEAD_BYTES, lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
 import { EntryReader } from '../../wire/entry/entry-reader.js';
 import { readFacts } from '../../wire/peer/push.js';
+import { Format1Converter } from './legacy.js';
+import { recordsOf } from './records.js';
 
 /** An upper bound of what `ChannelStore.bytes` counts for the address and the ids of an entry. */
 const ENTRY_OVERHEAD_BYTES = 100;
@@ -59,6 +61,19 @@ export class BackupContent {
     return this.#holds
       .find(channel)
       .some((backlog) => backlog.isKept && backlog.from(slot) / STAMPS_PER_MS <= (oldestAt ?? 0));
+  }
+
+  /** Adds the history files of a directory, the oldest first. Returns whether they have any record. */
+  addFiles(files: readonly { readonly path: string }[]): boolean {
+    const converter = new Format1Converter();
+    let hasRecords = false;
+    for (const { path } of files) {
+      for (const record of recordsOf(path, /* onDamage */ () => undefined, converter)) {
+        this.add(record);
+        hasRecords = true;
+      }
+    }
+    return hasRecords;
   }
 
   add(record: Uint8Array): void {

@@ -8,11 +8,10 @@ import type { Restored } from '../../core/log/ports.js';
 import type { Stats } from '../process/stats.js';
 import { describePostponedMemory, describeRaisedMemory } from './drop-reports.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
+import type { StoredFile } from './journal-reader.js';
 import { MembersFile } from './members-file.js';
 import { RetentionFile } from './retention-file.js';
 
-/** The most bytes in memory for each byte on disk, which small channels take. */
-const MEMORY_PER_DISK_BYTE = 16;
 /** Stored history gets this much room, so that even jobs alone are within a group's share of three quarters. */
 const STORED_MARGIN = 1.5;
 
@@ -42,7 +41,7 @@ export class Disk {
       const members = await MembersFile.open(options.data, warn);
       const retention = await RetentionFile.open(options, warn);
       const fitted = options.historyMemory;
-      const given = hasDefaultMemory && journal ? Math.max(fitted, memoryToKeep(journal, retention)) : fitted;
+      const given = hasDefaultMemory && journal ? await memoryToKeep(fitted, journal, retention) : fitted;
       if (given > fitted) events.onWarning(describeRaisedMemory(fitted, given), true);
       const hasPeers = options.seeds.length > 0 || (members.read()?.members.length ?? 0) > 0;
       // A `--history-memory` that is too small for the stored history applies only at the second start in a row,
@@ -90,10 +89,23 @@ export class Disk {
 }
 
 /** The `historyMemory` that keeps the stored history, but no more than the previous process or a large machine has by default. */
-function memoryToKeep({ files }: JournalFiles, { saved, lastHeld }: RetentionFile): number {
+async function memoryToKeep(
+  fitted: number,
+  { files }: JournalFiles,
+  { saved, lastHeld }: RetentionFile,
+): Promise<number> {
+  if (fitted >= DEFAULTS.historyMemory) return fitted;
   // `lastHeld` does not cover imported files, such as a restored backup
   const uncounted = files.filter(({ kind }) => lastHeld === null || kind === 'import');
-  const uncountedBytes = MEMORY_PER_DISK_BYTE * uncounted.reduce((sum, { bytes }) => sum + bytes, 0);
-  const counted = Math.min((lastHeld?.bytes ?? 0) * STORED_MARGIN, saved?.historyMemory ?? Number.POSITIVE_INFINITY);
-  return Math.min(DEFAULTS.historyMemory, Math.ceil((counted + uncountedBytes) / MiB) * MiB);
+  const bytes = (lastHeld?.bytes ?? 0) + (uncounted.length === 0 ? 0 : await memoryOf(uncounted));
+  if (bytes <= fitted) return fitted;
+  const before = uncounted.length === 0 && saved !== null ? saved.historyMemory : Number.POSITIVE_INFINITY;
+  return Math.max(fitted, Math.min(DEFAULTS.historyMemory, before, Math.ceil((bytes * STORED_MARGIN) / MiB) * MiB));
+}
+
+async function memoryOf(files: readonly StoredFile[]): Promise<number> {
+  const { BackupContent } = await import('./backup-content.js');
+  const content = new BackupContent();
+  content.addFiles(files);
+  return content.memoryBytes;
 }
