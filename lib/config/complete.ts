@@ -48,7 +48,7 @@ export function completeOptions(
   // a channel keeps as many of the largest messages as it does by default
   if (given.historyBytes === undefined)
     complete['historyBytes'] = (DEFAULTS.historyBytes / DEFAULTS.messageSize) * (complete['messageSize'] as number);
-  const budgets = defaultBudgets(machineMemory(complete['workers'] as number));
+  const budgets = defaultBudgets(machineMemory());
   for (const key of ['historyMemory', 'clientMemory'] as const)
     if (given[key] === undefined) complete[key] = budgets[key];
   if (complete['advertise'] !== '') complete['advertise'] = readAdvertise(complete['advertise'] as string);

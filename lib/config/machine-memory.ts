@@ -16,6 +16,8 @@ const STEP_BYTES = 16 * MiB;
 /** Memory is short above these shares of its limits. V8 needs room to collect the heap, and gives up before it is full. */
 const SHORT_SHARE = { total: 0.85, heap: 0.7 } as const;
 const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g;
+/** The primary process tells its workers in this variable how many they are, because each runs with `--workers 1`. */
+export const WORKERS_VARIABLE = '_HALOD_WORKERS';
 
 export interface MachineMemory {
   /** The limit of the container, or else the memory of the machine. */
@@ -26,8 +28,9 @@ export interface MachineMemory {
 
 type Budgets = Pick<NodeOptions, 'historyMemory' | 'clientMemory'>;
 
-/** The memory of one of `workers` processes that share the machine. */
-export function machineMemory(workers = 1): MachineMemory {
+/** The memory of this process. A worker of `halod start --workers` has its share of the machine. */
+export function machineMemory(): MachineMemory {
+  const workers = Number(process.env[WORKERS_VARIABLE]) || 1;
   // without a limit, the result is 0, undefined or 2^64, depending on the runtime
   const containerBytes = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
   return { totalBytes: Math.min(containerBytes, totalmem()) / workers, heapBytes: heapLimit() };

@@ -1,10 +1,13 @@
 /** Apps with default options in a process whose heap is small. `npm run bench -- small-machine` uses real containers. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { MAIN } from '../../lib/cli/start/processes.js';
 
 const ENTRY = new URL('../../lib/index.js', import.meta.url).href;
 
@@ -72,4 +75,23 @@ test.serial('a history memory that cannot fit gets a warning with a size that ca
   const { memoryMiB, log } = await runApp(128, { historyMemory: '256MiB' }, '');
   t.is(memoryMiB, 256);
   t.regex(log, /`historyMemory` \(256MiB\) does not fit into a JavaScript heap of 128 MiB.* set it to 32MiB/);
+});
+
+test.serial('each of two workers counts half of the machine as its memory', async (t) => {
+  const flags = ['--workers', '2', '--port', '0', '--slots', '256', '--client-memory', '64GiB', '--json'];
+  // the size of the machine is replaced, so that the setting cannot fit
+  const preload = 'data:text/javascript,process.constrainedMemory=()=>2**31';
+  const child = spawn(process.execPath, ['--import', preload, MAIN, 'start', ...flags], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  const ended = once(child, 'close');
+  t.teardown(async () => {
+    child.stdout.resume();
+    child.kill();
+    await ended;
+  });
+  for await (const line of createInterface(child.stdout)) {
+    const size = /does not fit into the (\d+) MiB of memory/.exec(line)?.[1];
+    if (size !== undefined) return void t.is(size, '1024');
+  }
 });

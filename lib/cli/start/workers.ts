@@ -11,6 +11,7 @@ import { existsSync } from 'node:fs';
 import { type AddressInfo, createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { WORKERS_VARIABLE } from '../../config/machine-memory.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Node } from '../../node/node.js';
 import { bindAddress, listenUrl } from '../../node/process/net/listen-url.js';
@@ -146,7 +147,7 @@ class WorkerGroup {
   /** Calls `onReady` when the worker, or a process that replaces it, serves and the shared port is open. */
   #start(index: number, onReady: () => void): void {
     cluster.setupPrimary({ exec: MAIN, args: this.#argsOf(index), silent: true });
-    const worker = cluster.fork();
+    const worker = cluster.fork({ [WORKERS_VARIABLE]: this.#options.workers });
     const startedAt = performance.now();
     this.#workers.set(index, worker);
     createInterface({ input: worker.process.stdout! }).on('line', (line) => this.#onLine(index, line));

@@ -81,7 +81,7 @@ export class Startup {
     const [identity, url] = await Promise.all([this.#write(() => loadIdentity(options)), this.#listening]);
     const { id } = identity;
     this.#self = { id, url, log: createLog(id, (text) => warnings.alarm(text, id)) };
-    for (const text of budgetWarnings(options, machineMemory(options.workers))) warnings.warn(text);
+    for (const text of budgetWarnings(options, machineMemory())) warnings.warn(text);
     const disk = await this.#write(async () => {
       this.#disk = await this.#openDisk();
       return this.#disk;
