@@ -34,7 +34,7 @@ export class Deploys {
   #readyDeadline: number | null = null;
   /** When this node became ready, its deployment had a copy of every acknowledged entry. */
   #isComplete = false;
-  /** This node committed without any other until a successor came. */
+  /** The app had a single instance, apart from its predecessors, until a successor came. */
   #ranAlone = false;
   /** Members whose last link was closed while they still answered. A process that ends does that, whereas a partition is silent. */
   readonly #hungUp = new Set<NodeId>();
@@ -48,7 +48,7 @@ export class Deploys {
     this.#advice = parts.timers.create(() => this.#adviseToForget());
   }
 
-  /** A deploy is under way, and this node was the whole cluster before it. */
+  /** A deploy is under way, and this node was the app's single instance before it. */
   get isSingleOldInstance(): boolean {
     return this.#ranAlone && this.#hasSuccessor;
   }
@@ -66,7 +66,8 @@ export class Deploys {
 
   onTable(now: number): void {
     this.#confirmed.clear();
-    if (!this.#hasSuccessor) this.#ranAlone = this.#isOnlyOwner && !this.#parts.channels.copies.refusesPublishes;
+    if (!this.#hasSuccessor)
+      this.#ranAlone = this.#areSingleInstances || (this.#isOnlyOwner && !this.#parts.channels.copies.refusesPublishes);
     this.onViewChange(now);
   }
 
@@ -161,10 +162,12 @@ export class Deploys {
    * rolling deploy, which may be cut off and about to be killed.
    */
   get #mayContinueAlone(): boolean {
-    if (!this.#isOnlyOwner) return false;
+    return this.#isOnlyOwner && (this.#areSingleInstances || this.isSingleOldInstance);
+  }
+
+  get #areSingleInstances(): boolean {
     const { members } = this.#parts.placement.table;
-    const areSingleInstances = new Set(members.map(({ deployment }) => deployment)).size === members.length;
-    return areSingleInstances || this.isSingleOldInstance;
+    return new Set(members.map(({ deployment }) => deployment)).size === members.length;
   }
 
   get #isOnlyOwner(): boolean {

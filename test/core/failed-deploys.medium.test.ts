@@ -126,3 +126,15 @@ for (const count of [2, 3])
     untilOnly(cluster, fresh);
     t.deepEqual(lacking(fresh, 4), []);
   });
+
+for (const count of [1, 3])
+  for (const [ending, end] of Object.entries(ENDINGS))
+    test(`a single instance keeps working if ${count} new nodes ${ending} together with its predecessor`, (t) => {
+      const { cluster, old } = clusterOf(1);
+      const running = deploy(cluster, 1, 'v2');
+      publishAll(cluster, running[0]!);
+      for (const node of [...old, ...deploy(cluster, count, 'v3')]) cluster[end](node);
+      untilOnly(cluster, running);
+      t.is(publishAll(cluster, running[0]!), CHANNELS.length);
+      t.deepEqual(lacking(running, 2), []);
+    });
