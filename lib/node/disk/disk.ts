@@ -28,7 +28,7 @@ export class Disk {
     this.#members = members;
   }
 
-  /** May raise `options.historyMemory` to that of the previous process. @throws Error if the directory cannot be used */
+  /** May raise `options.historyMemory` for the stored history. @throws Error if the directory cannot be used */
   static async open(
     options: NodeOptions,
     stats: Stats,
