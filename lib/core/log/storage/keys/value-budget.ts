@@ -49,9 +49,14 @@ export class ValueBudget {
 
   /** The users whom other owners should refuse. '' stands for the app and all users. */
   *heavyUsers(): Iterable<string> {
-    if (this.#bytes > this.bytesMax * OVERFULL_FACTOR) yield '';
-    for (const user of this.#excess.keys())
-      if (this.#shares.heldBy(user) > this.bytesMax * HEAVY_USER_SHARE && !this.#hasRoom(user, 1)) yield user;
+    // a heavy user's excess must not shut out everyone else
+    let bytes = this.#bytes;
+    for (const [user, excess] of this.#excess) {
+      if (this.#shares.heldBy(user) <= this.bytesMax * HEAVY_USER_SHARE) continue;
+      bytes -= excess;
+      if (!this.#hasRoom(user, 1)) yield user;
+    }
+    if (bytes > this.bytesMax * OVERFULL_FACTOR) yield '';
   }
 
   #hasRoom(user: string, growth: number): boolean {
