@@ -39,7 +39,7 @@ export function machineMemory(): MachineMemory {
 function heapLimit(): number {
   // Bun's heap has no limit of its own
   if (process.versions['bun'] !== undefined) return Number.POSITIVE_INFINITY;
-  // V8's figure includes the young generation, which may be larger than an old one that the flag has limited
+  // `heap_size_limit` includes the young generation, so it can be far above what --max-old-space-size allows
   const flag = [...`${process.env['NODE_OPTIONS']} ${process.execArgv}`.matchAll(OLD_SPACE_FLAG)].at(-1);
   return Math.min(getHeapStatistics().heap_size_limit, Number(flag?.[1]) * MiB || Number.POSITIVE_INFINITY);
 }

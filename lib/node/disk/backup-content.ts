@@ -63,7 +63,10 @@ export class BackupContent {
       .some((backlog) => backlog.isKept && backlog.from(slot) / STAMPS_PER_MS <= (oldestAt ?? 0));
   }
 
-  /** Adds the history files of a directory, the oldest first. Returns whether they have any record. */
+  /**
+   * Adds the history files of a directory, the oldest first. Returns whether they have any record. Damage is ignored,
+   * because the node reports it when it loads them.
+   */
   addFiles(files: readonly { readonly path: string }[]): boolean {
     const converter = new Format1Converter();
     let hasRecords = false;
