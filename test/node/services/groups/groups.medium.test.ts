@@ -1,4 +1,5 @@
 /** The HTTP calls about groups of workers, at real nodes. */
+import { request } from 'node:http';
 import test from 'ava';
 import type { Node } from '../../../../lib/node/node.js';
 import { run } from '../../../cli/running.js';
@@ -88,8 +89,14 @@ test('gaps of groups and patterns are in the metrics', async (t) => {
 test('a worker that hangs up is given no messages', async (t) => {
   const node = await startNode(t);
   await put(node, { match: 'order:*', lease: 3_600 });
-  await t.throwsAsync(call(node, `${PATH}/next`, { method: 'POST', signal: AbortSignal.timeout(300) }), { any: true });
+  const requests = node.stats.httpRequests;
+  const worker = request(`${node.url}${PATH}/next`, { method: 'POST', agent: false }).on('error', () => {});
+  worker.end();
+  await until(() => node.stats.httpRequests > requests, 'the request');
   await call(node, PATH);
+  const { sockets } = node.stats;
+  worker.destroy();
+  await until(() => node.stats.sockets < sockets, 'the node to notice');
   await publish(node, 'a1');
   t.deepEqual(dataOf(await next(node, { wait: 10 })), ['a1']);
 });
