@@ -21,7 +21,6 @@ export const PROGRAMS = {
   sources: 'the rate and delay of each source',
   storm: 'how real clients return after a node has died or after a deploy, beside Centrifugo',
   suspend: 'how soon messages flow again after all nodes were suspended',
-  table: 'the slot table, beside other algorithms',
   traffic: 'frames, bytes and function calls per message',
   types: 'the time that typed channels add to a type check',
 } as const;

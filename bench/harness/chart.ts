@@ -17,8 +17,6 @@ export interface Chart {
 export interface Series {
   readonly name: string;
   readonly data: readonly (number | null | readonly [x: number, y: number])[];
-  /** For goals and figures that were not measured here. */
-  readonly isDashed?: boolean;
 }
 
 const WIDTH = 920;
@@ -40,12 +38,11 @@ export function drawChart(chart: Chart): string {
     grid: { left: 24, right: 60, top: 70, bottom: 50, containLabel: true },
     xAxis: { ...(isBars ? valueAxis : categoryAxis), ...nameInMiddle },
     yAxis: isBars ? { ...categoryAxis, inverse: true } : valueAxis,
-    series: series.map(({ name, data, isDashed = false }) => ({
+    series: series.map(({ name, data }) => ({
       type: isBars ? 'bar' : 'line',
       name,
       data,
-      showSymbol: categories !== undefined && !isDashed,
-      lineStyle: { type: isDashed ? 'dashed' : 'solid' },
+      showSymbol: categories !== undefined,
       label: { show: isBars, position: 'right', formatter: ({ value }: { value: number }) => printed(value) },
     })),
   });
