@@ -9,7 +9,6 @@ export const PROGRAMS = {
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
   hostile: 'how one hostile client affects the others',
   'large-messages': 'what messages of 1 MB in one room do to the nodes and to other users',
-  membership: 'how fast simulated nodes agree on the members',
   overload: 'three nodes at ten times the load that they can take',
   presence: 'what presence costs in a large room',
   python: 'the CPU time of a publish from Python, beside a bare POST',

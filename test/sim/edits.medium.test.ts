@@ -1,6 +1,5 @@
 /** Planted bugs, and other edits of the compiled code, still fit the product. */
 import test from 'ava';
-import { PLAIN_SWIM_EDITS } from '../../bench/membership/plain-swim-edits.js';
 import { FAMILY as delivery } from './delivery/family.js';
 import { editedModules } from './edited.js';
 import { FAMILY as growth } from './growth/family.js';
@@ -21,8 +20,6 @@ for (const { name, mutants } of [delivery, growth, judge, membership, ownership,
 test('the edits for small slices fit the product', (t) => t.notThrowsAsync(editedModules(LOW_LIMITS)));
 
 test('the edits for small steps fit the product', (t) => t.notThrowsAsync(editedModules(SMALL_STEPS)));
-
-test('the edits for plain SWIM fit the product', (t) => t.notThrowsAsync(editedModules(PLAIN_SWIM_EDITS)));
 
 test('an edit fits however its lines are broken', async (t) => {
   const file = 'base/retry';
