@@ -1,6 +1,5 @@
 /** What `npm run bench -- NAME` measures. Each program is the `main.ts` in the folder of that name. */
 export const PROGRAMS = {
-  churn: 'whether memory levels off over ten days',
   counts: 'the function calls and allocated bytes of a message, which a test keeps within a budget',
   deploys: 'whether rolling and blue/green deploys lose anything',
   earlier: 'the CPU time of a delivery, beside an earlier release',

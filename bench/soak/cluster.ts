@@ -1,10 +1,10 @@
 /** Three nodes in processes of their own, and the clients that connect to them. */
 import { type Client, connect } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createToken } from '../../lib/index.js';
-import { SECRETS } from '../churn/visitors.js';
 import { type RemoteProcess, startRemote } from '../harness/remote.js';
 import type { SoakNode } from './node.js';
 
+export const SECRETS = { clusterSecret: 'c'.repeat(32), apiKey: 'k'.repeat(32), tokenSecret: 't'.repeat(32) } as const;
 export const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
 const NODES = 3;
 

@@ -4,14 +4,13 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from 'commander';
 import { publisher } from '../../lib/client/index.js';
-import { SECRETS } from '../churn/visitors.js';
 import { originOf, run, wholeNumber } from '../harness/command.js';
 import { type Figure, figureTable, missedGoals } from '../harness/figures.js';
 import type { NodeMemory } from '../harness/node-memory.js';
 import { Progress } from '../harness/progress.js';
 import { ResultFiles, table } from '../harness/report.js';
 import { mean } from '../harness/stats.js';
-import { startCluster } from './cluster.js';
+import { SECRETS, startCluster } from './cluster.js';
 import { readPattern, stayConnected, visit } from './visits.js';
 
 const HISTORY_AGE = '3m';

@@ -1,9 +1,8 @@
 /** A process with a client on each transport. Each publishes the time, and reads what the clients and the worker publish. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { publisher } from '../../lib/client/index.js';
-import { SECRETS } from '../churn/visitors.js';
 import { exposeToParent } from '../harness/remote.js';
-import { connectAs, TRANSPORTS } from '../soak/cluster.js';
+import { connectAs, SECRETS, TRANSPORTS } from '../soak/cluster.js';
 
 export interface TickingClients {
   /** The pairs of source and reader between which no message that was published after this time has arrived. */
