@@ -3,7 +3,6 @@ export const PROGRAMS = {
   counts: 'the function calls and allocated bytes of a message, which a test keeps within a budget',
   deploys: 'whether rolling and blue/green deploys lose anything',
   earlier: 'the CPU time of a delivery, beside an earlier release',
-  growth: 'a cluster that grows and shrinks with its load',
   guest: 'the time and memory that a node adds to the start of an app, beside Socket.IO',
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
   hostile: 'how one hostile client affects the others',
