@@ -10,24 +10,18 @@ import { isInSummary, summaryOf } from './comparison-summary.js';
 import { benchmark, oneOrMore, originOf, run, wholeNumber } from './harness/command.js';
 import { Progress } from './harness/progress.js';
 import { ResultFiles } from './harness/report.js';
-import { GROUP_VARIABLE, runInSlowMotion } from './harness/slow-motion.js';
 import { SYSTEMS } from './peers/registry.js';
 import type { ComparedSystem } from './peers/system.js';
 import { PROGRAMS } from './programs.js';
 import { capacityReport, roomsReport } from './workloads/capacity/report.js';
 import { MACHINES } from './workloads/capacity/splits.js';
 import { WORKLOADS } from './workloads/registry.js';
-import { onAtMost, SCALE_CASES } from './workloads/scale/cases.js';
-import { runScale } from './workloads/scale/scale.js';
 import type { WorkloadOptions } from './workloads/workload.js';
 
 interface Options extends WorkloadOptions {
   /** Names of the systems to compare. */
   readonly peers: readonly string[];
   readonly workload: readonly string[];
-  readonly case: readonly string[];
-  readonly nodes?: number;
-  readonly slowMotion?: boolean;
   readonly runs: number;
   readonly page: string;
   readonly summary?: boolean;
@@ -41,25 +35,19 @@ interface Options extends WorkloadOptions {
 
 const systemNames = SYSTEMS.map(({ name }) => name);
 const workloadNames = WORKLOADS.map(({ name }) => name);
-const caseNames = SCALE_CASES.map(({ name }) => name);
 const programLines = Object.entries(PROGRAMS).map(([name, subject]) => `  ${name.padEnd(12)}${subject}`);
-/** It measures halod alone and has a page of its own, so it only runs if it is named. */
-const SCALE = 'scale';
 
 const command = benchmark('bench', 'Measures halod and other systems on the same work.')
   .option('--resume', 'keep all results in bench/out, and make only the runs that they lack')
   .option('--peers <NAMES>', 'systems, separated by commas; all unless given', oneOrMore(systemNames), systemNames)
   .option(
     '--workload <NAMES>',
-    `workloads, separated by commas; all but ${SCALE} unless given`,
-    oneOrMore([...workloadNames, SCALE]),
+    'workloads, separated by commas; all unless given',
+    oneOrMore(workloadNames),
     workloadNames,
   )
   .option('--sizes <LIST>', 'only these numbers of machines or nodes, such as 1,3', oneOrMore(MACHINES.map(String)))
   .option('--variant <TEXT>', 'only the variants whose names contain this text')
-  .option('--case <NAMES>', `cases of ${SCALE}, separated by commas; all unless given`, oneOrMore(caseNames), caseNames)
-  .option('--nodes <N>', `the most nodes that a case of ${SCALE} starts with, before one joins`, wholeNumber(1))
-  .option('--slow-motion', `run ${SCALE} as if each process had two cores of its own; takes about three times as long`)
   .option('--runs <N>', 'runs of each workload with each system; 0 only reports the stored results', wholeNumber(0), 3)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 6)
   .option('--users <N>', 'users of unicast and latency', wholeNumber(1), 1_000)
@@ -95,7 +83,6 @@ function list(): void {
   console.log();
   for (const { name, title, variants } of WORKLOADS)
     console.log(`${name.padEnd(20)} ${title}: ${[...new Set(variants.map((variant) => variant.name))].join('; ')}`);
-  console.log(`${SCALE.padEnd(20)} Ten times the size: ${caseNames.join('; ')}`);
 }
 
 const sizeOf = ({ variant }: ComparisonJob): number => variant.machines ?? variant.nodes;
@@ -156,14 +143,5 @@ await run<Options>(command, async (options) => {
     list();
     return true;
   }
-  if (options.slowMotion === true && process.env[GROUP_VARIABLE] === undefined) {
-    if (options.workload.join() !== SCALE) throw new Error(`--slow-motion needs --workload ${SCALE}`);
-    return runInSlowMotion(process.argv.slice(1));
-  }
-  const isCompared = options.workload.every((name) => name === SCALE) || (await compare(options));
-  if (!options.workload.includes(SCALE)) return isCompared;
-  const cases = SCALE_CASES.filter(({ name }) => options.case.includes(name)).map((each) =>
-    onAtMost(options.nodes ?? each.nodes, each),
-  );
-  return (await runScale(cases, originOf(command), options)) && isCompared;
+  return compare(options);
 });

@@ -1,5 +1,4 @@
 /** Shows the progress of a benchmark on stderr: a line for each finished step and, in a terminal, the current step. */
-import { GROUP_VARIABLE, SLOWDOWN } from './slow-motion.js';
 
 export class Progress {
   readonly #total: number;
@@ -23,7 +22,7 @@ export class Progress {
   };
 
   #head(): string {
-    const seconds = ((performance.now() - this.#startedMs) / 1e3) * (GROUP_VARIABLE in process.env ? SLOWDOWN : 1);
+    const seconds = (performance.now() - this.#startedMs) / 1e3;
     if (this.#total === 0) return `${seconds.toFixed(0).padStart(5)} s `;
     const secondsLeft = (seconds / Math.max(1, this.#done)) * (this.#total - this.#done);
     const timeLeft = secondsLeft < 90 ? `${Math.ceil(secondsLeft)} s` : `${Math.ceil(secondsLeft / 60)} min`;
