@@ -5,7 +5,6 @@ export const PROGRAMS = {
   earlier: 'the CPU time of a delivery, beside an earlier release',
   guest: 'the time and memory that a node adds to the start of an app, beside Socket.IO',
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
-  hostile: 'how one hostile client affects the others',
   'large-messages': 'what messages of 1 MB in one room do to the nodes and to other users',
   overload: 'three nodes at ten times the load that they can take',
   presence: 'what presence costs in a large room',
