@@ -7,7 +7,6 @@ export const PROGRAMS = {
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
   'large-messages': 'what messages of 1 MB in one room do to the nodes and to other users',
   overload: 'three nodes at ten times the load that they can take',
-  python: 'the CPU time of a publish from Python, beside a bare POST',
   replay: 'chat logs, sent through a cluster and checked',
   restart: 'the start of a node with a full history',
   soak: 'whether memory levels off in half an hour of real time',
