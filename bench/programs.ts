@@ -11,7 +11,6 @@ export const PROGRAMS = {
   restart: 'the start of a node with a full history',
   soak: 'whether memory levels off in half an hour of real time',
   'small-machine': 'what three embedded nodes carry with 512 MiB and a quarter of a core each',
-  sources: 'the rate and delay of each source',
   storm: 'how real clients return after a node has died or after a deploy, beside Centrifugo',
   suspend: 'how soon messages flow again after all nodes were suspended',
   traffic: 'frames, bytes and function calls per message',
