@@ -1,5 +1,4 @@
 /** All workloads, in the order in which they run and appear in the report. */
-import { away } from './away.js';
 import { capacity, rooms } from './capacity/capacity.js';
 import { cold } from './cold.js';
 import { crash } from './crash.js';
@@ -24,7 +23,6 @@ export const WORKLOADS: readonly Workload[] = [
   requests,
   stored,
   idle,
-  away,
   crash,
   history,
   workers,
