@@ -1,7 +1,6 @@
 /** All workloads, in the order in which they run and appear in the report. */
 import { capacity, rooms } from './capacity/capacity.js';
 import { cold } from './cold.js';
-import { crash } from './crash.js';
 import { fanout } from './fanout.js';
 import { history } from './history.js';
 import { idle } from './idle.js';
@@ -23,7 +22,6 @@ export const WORKLOADS: readonly Workload[] = [
   requests,
   stored,
   idle,
-  crash,
   history,
   workers,
   slowJobs,
