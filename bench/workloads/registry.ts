@@ -2,7 +2,6 @@
 import { capacity, rooms } from './capacity/capacity.js';
 import { cold } from './cold.js';
 import { fanout } from './fanout.js';
-import { history } from './history.js';
 import { idle } from './idle.js';
 import { latency } from './latency.js';
 import { requests } from './requests.js';
@@ -22,7 +21,6 @@ export const WORKLOADS: readonly Workload[] = [
   requests,
   stored,
   idle,
-  history,
   workers,
   slowJobs,
 ];
