@@ -5,7 +5,6 @@ import { fanout } from './fanout.js';
 import { idle } from './idle.js';
 import { latency } from './latency.js';
 import { requests } from './requests.js';
-import { slowJobs } from './slow-jobs.js';
 import { stored } from './stored.js';
 import { unicast } from './unicast.js';
 import { workers } from './workers.js';
@@ -22,5 +21,4 @@ export const WORKLOADS: readonly Workload[] = [
   stored,
   idle,
   workers,
-  slowJobs,
 ];
