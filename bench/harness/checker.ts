@@ -41,10 +41,6 @@ export class Checker {
     return true;
   }
 
-  hasAllBelow(reader: number, sequence: number): boolean {
-    return this.#next[reader]! >= sequence && (this.#missing.get(reader)?.size ?? 0) === 0;
-  }
-
   progress(): ReaderProgress[] {
     return Array.from(this.#channels, (channel, reader) => {
       return { channel, next: this.#next[reader]!, missing: [...(this.#missing.get(reader) ?? [])] };

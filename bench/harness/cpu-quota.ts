@@ -9,7 +9,7 @@ const PERIOD_MICROS = 40_000;
 export const isVersion2 = (): boolean => existsSync(join(ROOT, 'cgroup.controllers'));
 
 /** The directory of this process's group in the controller. */
-export function ownGroup(controller = 'cpu'): string {
+function ownGroup(controller = 'cpu'): string {
   const pattern = isVersion2() ? /^0::(.*)$/m : new RegExp(`^\\d+:(?:\\w+,)*${controller}(?:,\\w+)*:(.*)$`, 'm');
   return join(ROOT, isVersion2() ? '' : controller, pattern.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1] ?? '');
 }

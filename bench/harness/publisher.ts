@@ -50,7 +50,6 @@ export class LoadPublisher {
   #acked = 0;
   #refused = 0;
   #lastAckAt = 0;
-  #longestSilenceMs = 0;
   #roundRobinIndex = 0;
   #mode: 'flood' | 'pace' | undefined;
   #afterAck: ((id: number) => void) | undefined;
@@ -107,8 +106,8 @@ export class LoadPublisher {
     this.#fillWindow();
   }
 
-  /** Publishes `rate` messages per second until `stop`, to the first `channels` channels at random or in turn. */
-  pace(rate: number, order: 'random' | 'round-robin' = 'random', channels = this.#setup.channels): void {
+  /** Publishes `rate` messages per second until `stop`, to random channels. */
+  pace(rate: number): void {
     this.#mode = 'pace';
     this.#lateMs = [];
     const startedAt = performance.now();
@@ -118,7 +117,7 @@ export class LoadPublisher {
       const now = performance.now();
       this.#lateMs.push(now - dueAt);
       for (const target = Math.floor(((now - startedAt) * rate) / 1e3); sent < target; sent++) {
-        this.#send(order === 'random' ? this.#randomChannel(channels) : this.#nextChannel(channels));
+        this.#send(this.#randomChannel());
         if (sent % BATCH === BATCH - 1) this.#flush();
       }
       this.#flush();
@@ -199,7 +198,6 @@ export class LoadPublisher {
       unacked: [...this.#unacked.values()],
       problems: this.#problems,
       lateP99Ms: percentile(this.#lateMs, 0.99),
-      longestSilenceMs: this.#longestSilenceMs,
     };
   }
 
@@ -229,12 +227,12 @@ export class LoadPublisher {
     this.#wires[app]!.flush();
   }
 
-  #randomChannel(channels = this.#setup.channels): number {
-    return Math.floor(Math.random() * channels);
+  #randomChannel(): number {
+    return Math.floor(Math.random() * this.#setup.channels);
   }
 
-  #nextChannel(channels = this.#setup.channels): number {
-    return this.#roundRobinIndex++ % channels;
+  #nextChannel(): number {
+    return this.#roundRobinIndex++ % this.#setup.channels;
   }
 
   #fillWindow(): void {
@@ -253,9 +251,7 @@ export class LoadPublisher {
   }
 
   #onAcked(id: number): void {
-    const now = performance.now();
-    if (this.#lastAckAt > 0) this.#longestSilenceMs = Math.max(this.#longestSilenceMs, now - this.#lastAckAt);
-    this.#lastAckAt = now;
+    this.#lastAckAt = performance.now();
     this.#acked++;
     this.#unacked.delete(id);
     this.#afterAck?.(id);

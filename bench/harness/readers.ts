@@ -49,8 +49,6 @@ interface Reader {
   endpoint: Endpoint;
   redirects: number;
   shouldConnect: boolean;
-  /** Connected and subscribed. */
-  isAttached: boolean;
   onAttached: () => void;
 }
 
@@ -70,11 +68,6 @@ export class Readers {
   /** By message, the number of readers that have it; only messages that some readers still lack. */
   readonly #arrivals = new Map<number, number>();
   #isReportScheduled = false;
-  /** When `startRecoveryTimer` was called; 0 before. */
-  #recoveryStartMicros = 0;
-  /** By reader, when the first message sent after `startRecoveryTimer` arrived, or 0; empty before the call. */
-  #servedMicros = new Float64Array();
-  #lastAttachedMicros = 0;
 
   constructor(setup: ReadersSetup) {
     this.#setup = setup;
@@ -131,37 +124,9 @@ export class Readers {
 
   disconnectAll(): void {
     for (const reader of this.#readers) {
-      reader.shouldConnect = reader.isAttached = false;
+      reader.shouldConnect = false;
       reader.socket?.destroy();
     }
-  }
-
-  /** Connects all readers. Returns the ms until each has all messages of its channel, or NaN after `timeoutMs`. */
-  async reconnectAll(sentPerChannel: Int32Array, timeoutMs: number): Promise<number> {
-    const from = performance.now();
-    for (const reader of this.#readers) this.#open(reader);
-    const lacksMessages = ({ index }: Reader) =>
-      !this.#checker.hasAllBelow(index, sentPerChannel[index % this.#setup.channels]!);
-    while (this.#readers.some(lacksMessages)) {
-      if (performance.now() - from > timeoutMs) return Number.NaN;
-      await pause(1);
-    }
-    return performance.now() - from;
-  }
-
-  /** Starts to record when each reader gets the first message sent from now on. */
-  startRecoveryTimer(): void {
-    this.#servedMicros = new Float64Array(this.#readers.length);
-    this.#lastAttachedMicros = 0;
-    this.#recoveryStartMicros = nowMicros();
-  }
-
-  /** Ms from `startRecoveryTimer` until each reader got a message sent after it, and until all were connected again. */
-  recoveryTimes(): { servedMs: number[]; attachedMs: number } {
-    const since = (micros: number) => (micros - this.#recoveryStartMicros) / 1e3;
-    const areAllBack = this.#lastAttachedMicros > 0 && this.#readers.every((reader) => reader.isAttached);
-    const servedMs = [...this.#servedMicros].filter((micros) => micros > 0).map(since);
-    return { servedMs, attachedMs: areAllBack ? since(this.#lastAttachedMicros) : Number.NaN };
   }
 
   /** Resolves when the readers together have received `count` messages since the start, or none for `silenceMaxMs`. */
@@ -200,7 +165,6 @@ export class Readers {
       endpoint: endpoints[index % endpoints.length]!,
       redirects: 0,
       shouldConnect: false,
-      isAttached: false,
       onAttached: () => {},
     };
     return reader;
@@ -226,8 +190,6 @@ export class Readers {
 
   #attached(reader: Reader): void {
     reader.redirects = 0;
-    if (!reader.isAttached) this.#lastAttachedMicros = nowMicros();
-    reader.isAttached = true;
     reader.onAttached();
     if (this.#reconnecting.delete(reader)) this.#reconnectDue();
   }
@@ -244,8 +206,7 @@ export class Readers {
     this.#detach(reader);
     if (this.#reconnecting.delete(reader)) this.#reconnectDue();
     if (!reader.shouldConnect) return;
-    // no server is killed before `startRecoveryTimer`, so until then no connection should close
-    if (this.#recoveryStartMicros === 0) this.#problem(`reader ${reader.index}: connection closed: ${why}`);
+    this.#problem(`reader ${reader.index}: connection closed: ${why}`);
     const endpoints = this.#endpoints;
     const failed = endpoints.findIndex(({ port }) => port === reader.endpoint.port);
     reader.endpoint = endpoints[(failed + 1) % endpoints.length]!;
@@ -268,7 +229,6 @@ export class Readers {
     const { socket } = reader;
     reader.wire.closed?.();
     reader.socket = undefined;
-    reader.isAttached = false;
     return socket;
   }
 
@@ -280,10 +240,7 @@ export class Readers {
       const app = Math.floor(channel / this.#setup.channels);
       if (this.#checker.recordDelivery(app * this.#setup.readers + reader, channel, sequence)) {
         this.#deliveredPerApp[app]!++;
-        const sentMicros = microsAt(data, at);
-        if (this.#sampling !== undefined) this.#recordLatency(reader, sequence, (now - sentMicros) / 1e3);
-        if (this.#servedMicros[reader] === 0 && sentMicros > this.#recoveryStartMicros)
-          this.#servedMicros[reader] = now;
+        if (this.#sampling !== undefined) this.#recordLatency(reader, sequence, (now - microsAt(data, at)) / 1e3);
       }
       const next = at + PAYLOAD_BYTES_MIN;
       at = next < end ? findPayload(data, next, end) : -1;

@@ -25,8 +25,6 @@ export interface TestbedSetup extends ClusterLayout, Pick<PublisherSetup, 'apps'
   readonly wantsAcks?: boolean;
   /** Environment variables for the servers. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Options of Node.js itself, for servers that run on it. */
-  readonly nodeJsOptions?: string;
 }
 
 export type Figures = Readonly<Record<string, number>>;
@@ -86,7 +84,6 @@ export class Testbed {
   readonly #directory: string;
   readonly #processes: Generator;
   readonly #setup: TestbedSetup;
-  readonly #killed = new Set<RunningProcess>();
 
   private constructor(
     system: ComparedSystem,
@@ -104,9 +101,8 @@ export class Testbed {
 
   static async open(system: ComparedSystem, nodes: number, setup: TestbedSetup): Promise<Testbed> {
     const directory = temporaryDirectory();
-    const nodeJsOptions = `${process.env['BENCH_NODE_OPTIONS'] ?? ''} ${setup.nodeJsOptions ?? ''}`.trim();
     try {
-      const cluster = await withEnvironment({ ...setup.environment, BENCH_NODE_OPTIONS: nodeJsOptions }, () =>
+      const cluster = await withEnvironment(setup.environment ?? {}, () =>
         system.start(system.isClustered ? nodes : 1, directory, setup),
       );
       const generator = await startGenerator({
@@ -153,7 +149,7 @@ export class Testbed {
     const { nodes, brokers = [] } = this.cluster;
     return {
       ...(await this.readers.mark()),
-      nodesMs: nodes.map((node) => (this.#killed.has(node) ? 0 : cpuMsOf(pidsOf(node)))),
+      nodesMs: nodes.map((node) => cpuMsOf(pidsOf(node))),
       brokersMs: brokers.map((broker) => cpuMsOf(pidsOf(broker))),
       generatorsMs: [process, ...this.#processes].map(({ pid }) => cpuMsOf([pid])),
       machineMs: machineBusyMs(),
@@ -197,12 +193,6 @@ export class Testbed {
     return sample === undefined ? figures : { ...figures, ...(await this.readers.latencies()) };
   }
 
-  async killNode(index: number): Promise<void> {
-    const node = this.cluster.nodes[index]!;
-    this.#killed.add(node);
-    killTree(node);
-  }
-
   /** Stops publishing, waits for messages in flight, and compares the sent messages with the delivered ones. */
   async outcome(silenceMaxMs = LAST_DELIVERY_TIMEOUT_MS): Promise<RunOutcome> {
     await this.publisher.stop();
@@ -211,7 +201,7 @@ export class Testbed {
     const missing = missingOf(received.progress, sentPerChannel);
     const withoutAck = new Set(unacked.map(({ channel, sequence }) => `${channel} ${sequence}`));
     const ackedLost = missing.filter(({ channel, sequence }) => !withoutAck.has(`${channel} ${sequence}`)).length;
-    const ended = this.#servers.filter((server) => !server.running() && !this.#killed.has(server));
+    const ended = this.#servers.filter((server) => !server.running());
     return {
       figures: { sent, acked, ackedLost, lost: missing.length, lateP99Ms },
       faults: { lost: missing.length, ...received.faults },

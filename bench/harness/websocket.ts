@@ -43,7 +43,7 @@ function frameInPlace(body: Buffer, opcode: number): Buffer {
   return body.subarray(at);
 }
 
-export function textFrame(text: string): Buffer {
+function textFrame(text: string): Buffer {
   return frameInPlace(Buffer.from(' '.repeat(HEADER_BYTES_MAX) + text), OPCODE.text);
 }
 

@@ -32,12 +32,10 @@ test('a skipped number counts as lost until it arrives, and then as reordered', 
     { channel: 0, sequence: 2 },
     { channel: 0, sequence: 4 },
   ]);
-  t.false(checker.hasAllBelow(0, 4));
   checker.recordDelivery(0, 0, 1);
   checker.recordDelivery(0, 0, 2);
   t.deepEqual(missingOf(checker.progress(), Int32Array.of(4)), []); // as if 4 was never sent
   t.is(checker.faults.reordered, 2);
-  t.true(checker.hasAllBelow(0, 4));
 });
 
 test('a message that never arrived counts as lost for every reader of the channel', (t) => {

@@ -96,13 +96,6 @@ export class TortureTestbed {
     return started.object;
   }
 
-  /** Disconnects the readers of a process. The checkers expect no more deliveries to them. */
-  async removeClients(clients: Remote<ClientProcess>): Promise<void> {
-    const index = this.#processes.findIndex(({ object }) => object === clients);
-    await clients.leave();
-    this.#processes.splice(index, 1)[0]!.end();
-  }
-
   /** `nodes`: the names of those that have the fault. */
   recordFault(fault: string, ...nodes: readonly string[]): void {
     this.#history.record({ kind: 'fault', fault, nodes });
