@@ -13,7 +13,6 @@ import {
   halodSynced,
 } from './halod.js';
 import { jetstream, jetstreamOnDisk, jetstreamSynced, nats } from './nats.js';
-import { nchan } from './nchan.js';
 import { rawWs } from './raw-ws.js';
 import { socketioClassic, socketioHalod, socketioHalodRecovery, socketioSharded, socketioStreams } from './socketio.js';
 import type { ComparedSystem } from './system.js';
@@ -33,7 +32,6 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   jetstream,
   jetstreamOnDisk,
   jetstreamSynced,
-  nchan,
   centrifugo,
   centrifugoHistory,
   centrifugoProduction,

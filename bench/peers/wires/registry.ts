@@ -3,7 +3,6 @@ import { centrifugo } from './centrifugo.js';
 import { halod } from './halod.js';
 import { jetstream } from './jetstream.js';
 import { nats } from './nats.js';
-import { nchan } from './nchan.js';
 import { rawWs } from './raw-ws.js';
 import { socketio } from './socketio.js';
 import type { Wire } from './wire.js';
@@ -15,7 +14,6 @@ export const WIRES = {
   'halod-ephemeral': halod(false),
   jetstream,
   nats,
-  nchan,
   'raw-ws': rawWs,
   socketio: socketio(false),
   'socketio-recovery': socketio(true),
