@@ -14,7 +14,7 @@ import {
 } from './halod.js';
 import { jetstream, jetstreamOnDisk, jetstreamSynced, nats } from './nats.js';
 import { rawWs } from './raw-ws.js';
-import { socketioClassic, socketioHalod, socketioHalodRecovery, socketioSharded, socketioStreams } from './socketio.js';
+import { socketioStreams } from './socketio.js';
 import type { ComparedSystem } from './system.js';
 
 export const SYSTEMS: readonly ComparedSystem[] = [
@@ -35,10 +35,6 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   centrifugo,
   centrifugoHistory,
   centrifugoProduction,
-  socketioHalod,
-  socketioHalodRecovery,
-  socketioClassic,
-  socketioSharded,
   socketioStreams,
   rawWs,
 ];

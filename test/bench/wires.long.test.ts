@@ -58,7 +58,7 @@ test('a JetStream reader that misses a message creates a new consumer, which sta
 
 test('a Socket.IO reader with recovery reconnects with its private id and its last offset', (t) => {
   const { link, calls } = linkOf();
-  const wire = WIRES['socketio-recovery'].reader(link);
+  const wire = WIRES.socketio.reader(link);
   receive(wire, '0{"sid":"a"}');
   receive(wire, '40{"sid":"b","pid":"private"}');
   receive(wire, `42["m",${payload},"17-0"]`);

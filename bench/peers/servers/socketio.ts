@@ -1,12 +1,6 @@
-/**
- * The server for all Socket.IO entries of the comparison. Arguments: its port, the adapter, and the port of Redis or, for halod's
- * adapters, of the first server, which is the seed node. Without the last argument it uses Socket.IO's in-memory adapter.
- */
+/** The server of `socketio-streams`. Its arguments are its own port and that of Redis. Without Redis, it uses the in-memory adapter. */
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
-import { createAdapter } from '../../../lib/adapters/socket.io/index.js';
-import { createNode } from '../../../lib/index.js';
-import { HALOD_KEY, recovers, type SocketAdapter } from '../socketio.js';
 
 // The types cover only what is used here. The packages in bench/peers are installed on request, so the build cannot use theirs.
 interface ServerSocket {
@@ -20,46 +14,26 @@ interface SocketServer {
   to(room: string): { emit(event: string, data: unknown): void };
 }
 
-type RedisClass = new (options: {
-  port: number;
-  host: string;
-  enableAutoPipelining: boolean;
-}) => { duplicate(): unknown };
+type RedisClass = new (options: { port: number; host: string; enableAutoPipelining: boolean }) => unknown;
 
-const [port, adapterName, redisOrSeedPort = ''] = process.argv.slice(2) as [string, SocketAdapter, string?];
+const [port, redisPort = ''] = process.argv.slice(2);
 const requirePeer = createRequire(`${process.cwd()}/bench/peers/package.json`);
 const { Server } = requirePeer('socket.io') as { Server: new (http: unknown, options: unknown) => SocketServer };
 
 const http = createServer();
 
-async function adapter(): Promise<unknown> {
-  if (adapterName === 'halod' || adapterName === 'halod-recovery') {
-    const seeds = redisOrSeedPort === port ? [] : [`127.0.0.1:${redisOrSeedPort}`];
-    return createAdapter(await createNode({ server: http, seeds, apiKey: HALOD_KEY }));
-  }
+function adapter(): unknown {
   const { Redis } = requirePeer('ioredis') as { Redis: RedisClass };
-  const redis = new Redis({
-    port: Number(redisOrSeedPort),
-    host: '127.0.0.1',
-    enableAutoPipelining: adapterName === 'streams',
-  });
-  if (adapterName === 'streams')
-    return requirePeer('@socket.io/redis-streams-adapter').createAdapter(redis, {
-      maxLen: 100_000,
-      readCount: 1_000,
-      onlyPlaintext: true,
-    });
-  if (adapterName === 'classic') return requirePeer('@socket.io/redis-adapter').createAdapter(redis, redis.duplicate());
-  const options = { subscriptionMode: 'dynamic-private' };
-  return requirePeer('@socket.io/redis-adapter').createShardedAdapter(redis, redis.duplicate(), options);
+  const redis = new Redis({ port: Number(redisPort), host: '127.0.0.1', enableAutoPipelining: true });
+  const options = { maxLen: 100_000, readCount: 1_000, onlyPlaintext: true };
+  return requirePeer('@socket.io/redis-streams-adapter').createAdapter(redis, options);
 }
 
-const recovery = { connectionStateRecovery: { maxDisconnectionDuration: 120_000, skipMiddlewares: true } };
 const io = new Server(http, {
   transports: ['websocket'],
   serveClient: false,
-  ...(redisOrSeedPort === '' ? {} : { adapter: await adapter() }),
-  ...(recovers(adapterName) ? recovery : {}),
+  ...(redisPort === '' ? {} : { adapter: adapter() }),
+  connectionStateRecovery: { maxDisconnectionDuration: 120_000, skipMiddlewares: true },
 });
 
 io.on('connection', (socket) => {

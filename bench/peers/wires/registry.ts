@@ -15,8 +15,7 @@ export const WIRES = {
   jetstream,
   nats,
   'raw-ws': rawWs,
-  socketio: socketio(false),
-  'socketio-recovery': socketio(true),
+  socketio,
 } as const satisfies Record<string, Wire>;
 
 export type WireName = keyof typeof WIRES;
