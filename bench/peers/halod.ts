@@ -87,14 +87,6 @@ export const halodBun: ComparedSystem = {
   }),
 };
 
-export const halodOneCopy = systemOf({
-  name: 'halod-1',
-  title: 'halod, copies 1',
-  guarantee: 'each message once, while its node lives',
-  configuration: 'copies 1, acks 1',
-  options: ['--copies', '1', '--acks', '1'],
-});
-
 export const halodOnDisk = systemOf({
   name: 'halod-disk',
   title: 'halod, history on disk',
@@ -114,14 +106,6 @@ export const halodSynced: ComparedSystem = {
   }),
   workloads: ['stored'],
 };
-
-export const halodEphemeral = systemOf({
-  name: 'halod-ephemeral',
-  title: 'halod, keep: false',
-  guarantee: 'none; only connected readers get messages',
-  configuration: 'copies 3, acks 2, messages published with "keep": false',
-  wire: 'halod-ephemeral',
-});
 
 export const halodCentrifugo: ComparedSystem = {
   ...systemOf({

@@ -35,7 +35,6 @@ function parseAnswer(text: string): Answer {
 export class HalodPublisher implements PublisherWire {
   /** Callbacks of the load generator, and the channels. */
   readonly #link: PublisherLink;
-  readonly #keeps: boolean;
   readonly #name = `bench${connections++}-`;
   readonly #socket: LeanWebSocket;
   readonly #batch = new BatchWriter();
@@ -57,10 +56,8 @@ export class HalodPublisher implements PublisherWire {
   #ref = 0;
   #retryTimer: NodeJS.Timeout | undefined;
 
-  /** `keeps`: whether halod stores the messages. If not, they are published with `keep: false`, and so without numbers. */
-  constructor(link: PublisherLink, endpoint: Endpoint, keeps: boolean) {
+  constructor(link: PublisherLink, endpoint: Endpoint) {
     this.#link = link;
-    this.#keeps = keeps;
     this.#sequences = new Int32Array(link.channels.length);
     this.#sessions = new Int32Array(link.channels.length);
     this.#underWay = new Int32Array(link.channels.length);
@@ -93,8 +90,7 @@ export class HalodPublisher implements PublisherWire {
     const name = `${this.#link.kind === 'own' ? '@' : ''}${this.#link.channels[channel]}`;
     const publisher = `${this.#name}${this.#sessions[channel]}`;
     this.#batch.addText(this.#messages.length === 0 ? `{"type":"publish","ref":${this.#ref},"messages":[` : ',');
-    const options = this.#keeps ? `"publisher":"${publisher}","seq":${message.seq}` : '"keep":false';
-    this.#batch.addMessage(`{"channel":"${name}",${options},"data":`, data, '}');
+    this.#batch.addMessage(`{"channel":"${name}","publisher":"${publisher}","seq":${message.seq},"data":`, data, '}');
     this.#underWay[channel]!++;
     if (this.#messages.push(message) === FRAME_MESSAGES_MAX) this.flush();
   }

@@ -32,8 +32,7 @@ interface Control {
   readonly position?: string;
 }
 
-/** `keeps`: whether halod stores the messages; if not, they are published with `keep: false`. */
-export const halod = (keeps: boolean): Wire => ({
+export const halod: Wire = {
   reader(link) {
     // a client receives its user's own channel, `@user`, without subscribing to it
     const isOwn = link.kind === 'own';
@@ -87,10 +86,10 @@ export const halod = (keeps: boolean): Wire => ({
     };
   },
 
-  publisher: (link, [endpoint]) => new HalodPublisher(link, endpoint!, keeps),
+  publisher: (link, [endpoint]) => new HalodPublisher(link, endpoint!),
 
   request: (channel, payload) => ({
     path: '/v1/publish',
-    body: `{"channel":"${channel}",${keeps ? '' : '"keep":false,'}"data":${payload}}`,
+    body: `{"channel":"${channel}","data":${payload}}`,
   }),
-});
+};

@@ -10,8 +10,7 @@ import type { Wire } from './wire.js';
 export const WIRES = {
   centrifugo: centrifugo(false),
   'centrifugo-history': centrifugo(true),
-  halod: halod(true),
-  'halod-ephemeral': halod(false),
+  halod,
   jetstream,
   nats,
   'raw-ws': rawWs,
