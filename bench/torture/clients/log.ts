@@ -69,10 +69,6 @@ export class ReaderRecorder {
       this.#file.record({ kind: 'sub', client: this.plan.client, ch, after: 'now', ...withoutLibrary });
   }
 
-  left(): void {
-    for (const ch of this.channels) this.#file.record({ kind: 'leave', client: this.plan.client, ch });
-  }
-
   /**
    * Records new subscriptions for a reader without the library, because it may get some messages again on a new connection. The
    * library drops such repetitions.

@@ -93,12 +93,6 @@ export class ClientProcess {
     return this.#readers.map(({ plan, node }) => [plan.client, node]);
   }
 
-  /** Records that the readers no longer expect messages. After that, this process can be ended. */
-  leave(): void {
-    for (const reader of this.#readers) reader.left();
-    this.stopRecording();
-  }
-
   /** Called before the clients or nodes are closed, because what the clients notice then is not part of the run. */
   stopRecording(): void {
     this.#file.close();
