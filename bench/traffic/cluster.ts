@@ -68,7 +68,6 @@ export class LoadedCluster {
   readonly #nodes: TurnProgram[] = [];
   #targets: Target[] = [];
   readonly #apps = new Map<TurnProgram, Session>();
-  readonly #deferMs: number;
   readonly #roomSize: number;
   #subscribed = 0;
   #published = 0;
@@ -79,9 +78,8 @@ export class LoadedCluster {
   constructor({ seed, nodes, slots, usersPerNode, variant, roomSize = 1, history }: TrafficSetup) {
     this.#roomSize = roomSize;
     this.#random = new SeededRandom(seed, 3);
-    this.#deferMs = variant.deferMs ?? CHANNELS_DEFAULTS.deferMs;
     const limits = { ...CHANNELS_DEFAULTS.history, ...(history !== undefined && { messages: history }) };
-    const channels = { ...CHANNELS_DEFAULTS, slots, history: limits, deferMs: this.#deferMs };
+    const channels = { ...CHANNELS_DEFAULTS, slots, history: limits };
     this.#world = new World({
       seed,
       hosts: nodes,
@@ -117,7 +115,7 @@ export class LoadedCluster {
     for (const node of this.#nodes) node.setTurn(turnMs);
     const { counters } = this.#world.network;
     const meanGapMs = 1_000 / (perSecond * this.#nodes.length);
-    this.#publishAtRandom((WARM_UP_DEFERRALS * this.#deferMs) / meanGapMs, meanGapMs, entrance);
+    this.#publishAtRandom((WARM_UP_DEFERRALS * CHANNELS_DEFAULTS.deferMs) / meanGapMs, meanGapMs, entrance);
     const before = { ...counters };
     this.#longestWaitMs = 0;
     const calls = callsDuring(() => this.#publishAtRandom(messages, meanGapMs, entrance)) / messages;

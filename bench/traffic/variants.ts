@@ -1,26 +1,18 @@
-/** Other ways to place and send copies (docs/design/table.md#copysets), and what they do to failures and joins. Owners stay as they are. */
+/** Other ways to place copies (docs/design/table.md#copysets), and what they do to failures and joins. Owners stay as they are. */
 import { buildTable, type Table } from '../../lib/core/cluster/table/table.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { idOfNumber } from '../../test/sim/membership/member-program.js';
 
 export interface CopyVariant {
-  readonly deferMs?: number;
   /**
    * Picks the two copies of a slot; a commit waits for the first. `order` is the slot's order without its owner, and
    * `within(n)` is the part of it that is at most n places from the owner on the ring of ids.
    */
   readonly copies?: (order: number[], within: (places: number) => number[]) => number[];
-  /** Which of the two takes over the slot. The default is the first. */
-  readonly heir?: 0 | 1;
 }
-
-const besides = (nodes: number[], taken: number): number => nodes.find((node) => node !== taken)!;
 
 export const VARIANTS = {
   halod: {},
-  'late-third': { deferMs: 100 },
-  'near-third': { copies: ([heir], within) => [heir!, besides(within(1), heir!)] },
-  'near-commit': { copies: ([heir], within) => [besides(within(1), heir!), heir!], heir: 1 },
   copysets: { copies: (_order, within) => within(5).slice(0, 2) },
 } satisfies Record<string, CopyVariant>;
 
@@ -56,7 +48,7 @@ export interface CopyRisks {
 
 export function risksOf(variant: CopyVariant, nodes: number, slots: number): CopyRisks {
   const [smaller, present, larger] = [nodes - 1, nodes, nodes + 1].map((count) => holderIds(variant, count, slots));
-  const heirOf = (holders: NodeId[]) => holders[1 + (variant.heir ?? 0)];
+  const heirOf = (holders: NodeId[]) => holders[1];
   const sets = new Set(present!.map((holders) => [...holders].sort().join()));
   const inherited = new Map<string, number>();
   for (const pair of present!.map((holders) => `${holders[0]} ${heirOf(holders)}`))
