@@ -3,7 +3,7 @@
  * in a browser. Only the ports and the source of the package are replaced.
  * With `SCREENSHOTS=1`, the tests also rewrite the tutorial's pictures.
  */
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
@@ -33,7 +33,7 @@ export async function tryPackage(t: ExecutionContext, source: string): Promise<v
   await reader.follow(steps[0]!.replace(TARBALL, source));
   await followTutorial(t, reader, browser, steps.slice(1));
   await reader.stopServers();
-  await followReadme(t, reader, browser);
+  await followReadme(t, reader, browser, source);
   await reader.stopServers();
   await reader.follow(await sectionOf('README.md', 'Start a cluster'));
   t.regex(await reader.lastPrinted, /Dinner is ready/);
@@ -105,18 +105,19 @@ async function followTutorial(
   await expectTypedData(t, reader);
 }
 
-/** The README leaves the project's setup to its reader, so its code replaces that of the tutorial. */
-async function followReadme(t: ExecutionContext, reader: Walkthrough, browser: Browser): Promise<void> {
-  await reader.run('rm *.ts *.tsx');
-  await writeFile(join(reader.folder, 'public/index.html'), '<main></main><script src="page.js"></script>');
+/** Starts in the tutorial's project, and ends in that of the README. */
+async function followReadme(t: ExecutionContext, reader: Walkthrough, browser: Browser, source: string): Promise<void> {
   // test/docs/frameworks.test.ts checks the subsection
-  await reader.follow((await sectionOf('README.md', 'Add it to your app')).split('###')[0]!);
-  await reader.run('npm run build');
-  await reader.startServers(['npx tsx server.ts']);
+  const section = (await sectionOf('README.md', 'Add it to your app')).split('###')[0]!;
+  await reader.run('rm *.ts *.tsx && cd ..');
+  await reader.follow(section.replace(TARBALL, source));
   const page = await newPage(browser);
   await page.goto(FIRST_URL);
   t.is(await page.textContent('p'), 'Dinner is ready');
+  // only the tutorial sets up TypeScript
+  await reader.run('cp *.ts *.tsx ../chat && cd ../chat');
   await expectTypedData(t, reader);
+  await reader.run('cd ../kitchen');
 }
 
 async function followSocketIo(t: ExecutionContext, reader: Walkthrough): Promise<void> {
