@@ -49,7 +49,7 @@ export interface NodePorts {
   /** Asks the app again about these logins of the user. Calls `done`, in a later step, once each is confirmed or refused. */
   readonly reauthenticate?: (user: string, logins: readonly LoginGrant[], done: () => void) => void;
   /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */
-  readonly onRefusal?: (account: string, error: HalodError) => void;
+  readonly onRefusal?: (account: string, channel: string, error: HalodError) => void;
   /** Asked before a message that may be large enters the cluster at this node. Returns a refusal, or null to accept it. */
   readonly admitLarge?: (message: NewMessage) => AppendResult | null;
   /** Reports the latency of a publish that entered the cluster at this node. It is called on the hot path. */

@@ -174,7 +174,7 @@ export class CoreRun {
       },
       admitLarge: (message) => this.settings.admitLarge(message),
       onPublishAnswered: (ms) => stats.publishLatency.add(ms),
-      onRefusal: (account, error) => context.mistakes.onRefusal(account, error),
+      onRefusal: (account, channel, error) => context.mistakes.onRefusal(account, channel, error),
       inspect: (question) => answerQuestion(question, context, (error) => boundary.handleError(error)),
       log,
       warn: (text) => warnings.warn(text),

@@ -9,9 +9,9 @@ export const UNSUBSCRIBED_BY_APP = 'unsubscribed by the application';
 
 export class Permissions {
   readonly #revocations: Revocations;
-  readonly #onRefusal: ((account: string, error: HalodError) => void) | undefined;
+  readonly #onRefusal: ((account: string, channel: string, error: HalodError) => void) | undefined;
 
-  constructor(revocations: Revocations, onRefusal?: (account: string, error: HalodError) => void) {
+  constructor(revocations: Revocations, onRefusal?: (account: string, channel: string, error: HalodError) => void) {
     this.#revocations = revocations;
     this.#onRefusal = onRefusal;
   }
@@ -41,7 +41,7 @@ export class Permissions {
 
   /** Records a refused read for operators, and returns the error for the client. By default that is `forbidden`. */
   refuseReading(client: ClientAccess, channel: string, error = this.#forbidden(client, channel)): HalodError {
-    this.#onRefusal?.(accountOf(client.user, client.grants), error);
+    this.#onRefusal?.(accountOf(client.user, client.grants), channel, error);
     return error;
   }
 

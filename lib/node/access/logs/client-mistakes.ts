@@ -14,8 +14,8 @@ const REFUSALS_WINDOW_MS = 60_000;
 /** Each unknown name is checked for a misspelling only once, and at most this many names are checked. */
 const NAMES_MAX = 1_000;
 const NAME_LENGTH_MAX = 40;
-/** Every page with `halod/ai` asks for this refusal, to make sure that chats are private. */
-const EXPECTED_REFUSAL = 'may not read "ai:%:chat:check"';
+/** Every page with `halod/ai` asks for this channel and expects a refusal, to make sure that chats are private. */
+const NOBODYS_CHAT = 'ai:%:chat:check';
 
 export class ClientMistakes {
   readonly #stats: Stats;
@@ -31,8 +31,8 @@ export class ClientMistakes {
   }
 
   /** Called when a client is refused a channel that it wanted to read. `account` comes from `accountOf`. */
-  readonly onRefusal = (account: string, { code, message }: HalodError): void => {
-    if (message.includes(EXPECTED_REFUSAL)) return;
+  readonly onRefusal = (account: string, channel: string, { code, message }: HalodError): void => {
+    if (code === 'forbidden' && channel === NOBODYS_CHAT) return;
     this.#stats[code === 'too-many' ? 'refusedLimits' : 'refusedChannels']++;
     const now = performance.now();
     if (now - this.#windowStart > REFUSALS_WINDOW_MS) {

@@ -159,7 +159,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
       const explained = new HalodError(refusal.code, `the subscription's token for ${name}: ${refusal.message}`);
       context.userLog.onRefusal(session!.user, 'subscribe', channel, explained);
       if (refusal instanceof ExpiredToken) return onExpired();
-      context.mistakes.onRefusal(accountOf(session!.user, session!.grants), explained);
+      context.mistakes.onRefusal(accountOf(session!.user, session!.grants), channel, explained);
       this.#host.reply({ id, error: explainedErrorOf(refusal) });
     };
     this.#host.waitFor(context.authenticator.verifyChannelToken(session!, clientId, channel, token), add, refuse);
