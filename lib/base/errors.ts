@@ -73,7 +73,11 @@ export interface ErrorBody {
   readonly message: string;
   /** Whether the same call may succeed later. */
   readonly retry: boolean;
+  /** A special case of `code`, for client libraries. Most errors have none, and later releases may add more. */
+  readonly subcode?: 'app-timeout' | 'needs-api-key' | 'other-user';
 }
+
+export type ErrorSubcode = NonNullable<ErrorBody['subcode']>;
 
 /** Another node sent something that cannot be read. The link to it is closed. */
 export class MalformedFrame extends Error {
@@ -132,6 +136,12 @@ export class HalodError extends Error {
 
   /** Returns the error as plain JSON. */
   toBody(): ErrorBody {
-    return { code: this.code, message: this.message, retry: this.retry };
+    const { code, message, retry, subcode }: ErrorBody = this;
+    return { code, message, retry, ...(subcode && { subcode }) };
   }
+}
+
+/** Gives the error a subcode, which `toBody` passes on. The subcode is not part of the public class. */
+export function withSubcode(subcode: ErrorSubcode | undefined, error: HalodError): HalodError {
+  return Object.assign(error, subcode && { subcode });
 }

@@ -2,6 +2,7 @@
  * Errors of commands, and their exit codes. An error is printed as one line with its code on stderr, or with --json as one JSON
  * object on stdout. If DEBUG is set, unexpected errors also show their stack trace.
  */
+import { isApiKeyMissing } from '../base/error-texts.js';
 import { HalodError } from '../base/errors.js';
 
 export const EXIT = { done: 0, failed: 1, usage: 2 } as const;
@@ -44,8 +45,7 @@ export function describeFailure(error: unknown): Failure {
   const { message } = error;
   if (error instanceof UsageError) return usage(error.code, message);
   if (error instanceof CommandError || error instanceof HalodError) {
-    const lacksKey = error.code === 'unauthorized' && /API key(?: or a token is missing)?$/.test(message);
-    const advice = lacksKey ? '; give it with --api-key, --api-key-file or HALOD_API_KEY' : '';
+    const advice = isApiKeyMissing(error) ? '; give it with --api-key, --api-key-file or HALOD_API_KEY' : '';
     return failed(error.code, message + advice, error.retry);
   }
   const code = 'code' in error && typeof error.code === 'string' ? error.code : undefined;

@@ -1,5 +1,6 @@
 /** `halod channels`, `halod users` and `halod why`: what goes on inside the whole cluster. */
 
+import { isUnknownPath } from '../base/error-texts.js';
 import { formatAge, formatSize } from '../base/units.js';
 import { exactJson } from '../client/long-numbers.js';
 import {
@@ -139,7 +140,7 @@ async function get<T>(flags: CommonOptions, route: string, query: Record<string,
   try {
     return await getExact<T>(flags, `/v1/${route}?${new URLSearchParams(given)}`);
   } catch (error) {
-    const isUnknownRoute = error instanceof CommandError && error.message.startsWith('there is nothing at');
+    const isUnknownRoute = error instanceof CommandError && isUnknownPath(error.message);
     if (!isUnknownRoute) throw error;
     throw new CommandError('not-upgraded', `${error.message}; check --node, or upgrade that node`);
   }

@@ -1,7 +1,7 @@
 /** The client for applications: promises, events and iterators on top of the core. */
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import { type ErrorBody, HalodError } from '../base/errors.js';
+import { type ErrorBody, HalodError, withSubcode } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
 import { remember } from '../base/remember.js';
 import { gapError, warnUnheard } from '../reader/backlog.js';
@@ -549,6 +549,6 @@ function membersFor(presence: SubscribeOptions['presence'], now: number): Channe
   return new ChannelMembers(presence === true ? undefined : presence, now);
 }
 
-function asError({ code, message }: ErrorBody): HalodError {
-  return new HalodError(code, message);
+function asError({ code, message, subcode }: ErrorBody): HalodError {
+  return withSubcode(subcode, new HalodError(code, message));
 }

@@ -2,7 +2,9 @@
  * Makes a worker's calls over HTTP. It chooses the node, and retries without the newer fields if an older node
  * rejects them.
  */
+
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
+import { isUnknownField, isUnknownGroup } from '../base/error-texts.js';
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { ceilingMs } from '../base/retry.js';
 import { TIMEOUTS } from '../base/timeouts.js';
@@ -110,8 +112,7 @@ export class HttpGroupLink implements GroupLink {
       const answer = JSON.parse(text) as T & { error?: ErrorBody };
       if (status === 200) return answer;
       const { code, message, retry } = answer.error ?? {};
-      if (action === '/renew' && status === 404 && !message?.startsWith('there is no group'))
-        throw new Error('it is too old to renew');
+      if (action === '/renew' && status === 404 && !isUnknownGroup(message)) throw new Error('it is too old to renew');
       // a gateway's error may have a code and a message too, but only a node's refusal is final
       const isFromNode = code && message && retry !== undefined;
       throw isFromNode ? new HalodError(code, message) : new Error(`HTTP status ${status}, not from a node`);
@@ -128,10 +129,6 @@ export class HttpGroupLink implements GroupLink {
       throw error;
     }
   }
-}
-
-function isUnknownField({ code, message }: HalodError, name: string): boolean {
-  return code === 'bad-request' && message.startsWith(`unknown field "${name}"`);
 }
 
 /** Resolves when the answer begins. Uses `node:http`, because `fetch` would take a third of a worker's time. */

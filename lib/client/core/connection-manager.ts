@@ -3,6 +3,7 @@
  * before it closes the old one. There are at most two at a time: `main` and, during a move, `next`.
  */
 
+import { lacksCluster } from '../../base/error-texts.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ServerMessageOf } from '../../wire/messages.js';
@@ -33,8 +34,6 @@ interface PlannedMove {
 const UNSERVED = 'the node cannot serve this client';
 const USER_CHANGED = 'the user has changed';
 const UNANSWERED = 'the node has not answered yet';
-/** Only the reason distinguishes a starting node from an overloaded app, because both close with 4503. */
-const STARTING = /(joined|nodes of) its cluster/;
 
 export class ConnectionManager {
   state: ClientState = { state: 'connecting', reason: 'not started' };
@@ -216,7 +215,7 @@ export class ConnectionManager {
     const isNodeGone =
       code === CLOSED_ABNORMALLY ||
       code === CLOSE.timeout ||
-      (code === CLOSE.draining && (wasReady || STARTING.test(reason)));
+      (code === CLOSE.draining && (wasReady || lacksCluster(reason)));
     const waitMs = wasReady
       ? this.#nodeSelector.backoffAfterLoss(wasStable, c.spreadMs, isNodeGone)
       : this.#nodeSelector.backoffAfterFailure(isNodeGone);

@@ -9,7 +9,9 @@
  * - A single write replaces a message with its outcome, so a waiting tab always finds one of the two.
  */
 
+import { subcodeOf } from '../../base/error-texts.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
+import { holdsForAllAttempts, isRefusal } from '../../base/refusals.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { decodeBase64 } from '../../wire/base64.js';
 import type { PublishOutcome, ServerMessage } from '../../wire/messages.js';
@@ -68,8 +70,6 @@ export const SCAN_MS = 1_000;
 /** After this time a tab sends without the lock, because the tab that holds the lock may be frozen or offline. */
 const LOCK_WAIT_MS = 3_000;
 const HELD_UP_MS = 5_000;
-/** Temporary errors with which a node says that it has not stored the message. */
-const REFUSALS: readonly ErrorCode[] = ['copies', 'draining', 'overloaded', 'starting', 'too-many', 'unavailable'];
 /** A retry must reach the channel's owner while the owner still remembers the message's id from the first attempt. */
 const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
 /**
@@ -332,12 +332,10 @@ export class Outbox {
     const { code, message, retry } = outcome.error;
     // over HTTP each request carries the current cookie or token, so the user may have changed, which a new connection
     // will show; but reconnecting does not help if the node demands the API key
-    if (code === 'unauthorized' && !/API key/.test(message)) {
+    if (code === 'unauthorized' && subcodeOf(outcome.error) !== 'needs-api-key') {
       if (conn === this.#core.manager.main) this.#core.expire(conn, now);
     } else if (!retry) {
-      // with these codes, the owner has found that no other attempt has stored the message
-      const isCertain =
-        attemptTimesOf(saved).length === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
+      const isCertain = attemptTimesOf(saved).length === 0 || holdsForAllAttempts(code);
       this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
     } else if (now >= sending.heldUpAt) {
       sending.heldUpAt = NEVER;
@@ -374,14 +372,6 @@ export class Outbox {
     this.#reportedKeys = keys;
     this.#ports.onPending(shown.map(([, saved]) => saved));
   }
-}
-
-/**
- * Whether the error proves that the attempt did not store the message. A `timeout` proves that only if the node was
- * still waiting for the app to allow the publish.
- */
-function isRefusal({ code, message, retry }: ErrorBody): boolean {
-  return !retry || REFUSALS.includes(code) || (code === 'timeout' && message.startsWith('the application '));
 }
 
 /** The size that counts for pacing; 0 for a small message. */

@@ -6,6 +6,7 @@
 
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { PUBLIC_LIMITS } from '../../base/public-limits.js';
+import { holdsForAllAttempts, isTemporaryRefusal } from '../../base/refusals.js';
 import { remember } from '../../base/remember.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
@@ -302,20 +303,18 @@ export class PublishSender {
       publish.state = 'waiting';
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#deadlineAfterSuccess;
-      // of the remaining retryable errors, only these rule out that a node has stored it
-      else if (!['order', 'draining', 'overloaded', 'unauthorized'].includes(error.code)) publish.isNotStored = false;
+      if (!isTemporaryRefusal(error.code)) publish.isNotStored = false;
       this.#backOff(queue, now);
     } else {
       // `refused` means that the owner has not stored this message, and so none of the later ones either
       if (error.code === 'refused')
         for (const other of queue.window) if (other.seq >= publish.seq) other.isNotStored = true;
-      // with these errors, the owner has found no earlier attempt, and one that arrives later has no effect
-      if (error.code === 'exists' || error.code === 'deleted') publish.isNotStored = true;
       if (!publish.hasExplicitId) {
         queue.isBroken = true;
         queue.firstRefused ??= publish;
       }
-      this.#removeAndEnd(queue, publish, publish.isNotStored ? outcome : failureOf(publish, error.message));
+      const isCertain = publish.isNotStored || holdsForAllAttempts(error.code);
+      this.#removeAndEnd(queue, publish, isCertain ? outcome : failureOf(publish, error.message));
     }
   }
 

@@ -1,4 +1,5 @@
 /** The token that connections send, and when to ask the application for a new one. */
+import { isStaleToken, subcodeOf } from '../../base/error-texts.js';
 import { CLOSE, type ErrorBody } from '../../base/errors.js';
 import { backoffMs } from './backoff.js';
 import type { Connection } from './connection.js';
@@ -53,8 +54,8 @@ export class Token {
   }
 
   /** Whether a call that failed with this error may succeed with a new token. */
-  mayFix({ code, message }: Pick<ErrorBody, 'code' | 'message'>): boolean {
-    return this.#isRenewable && code === 'unauthorized' && !/needs the API key/.test(message);
+  mayFix(error: ErrorBody): boolean {
+    return this.#isRenewable && error.code === 'unauthorized' && subcodeOf(error) !== 'needs-api-key';
   }
 
   /** Undefined discards the current token. A fixed token is never changed. */
@@ -79,7 +80,7 @@ export class Token {
     if (this.isMissing) return true;
     if (!this.#isRenewable) return false;
     this.#refusedTokens++;
-    const mayPass = /expired|not from a node/.test(reason);
+    const mayPass = isStaleToken(reason);
     if (this.#refusedTokens > (mayPass ? CLIENT_LIMITS.staleTokenTriesMax : CLIENT_LIMITS.tokenTriesMax)) return false;
     this.value = undefined;
     // the backoff begins with the second refusal

@@ -1,5 +1,6 @@
 /** SSE and long-poll, which present many HTTP requests as one connection. Each publish or query is its own request. */
 
+import { subcodeOf } from '../../base/error-texts.js';
 import { CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
@@ -214,7 +215,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
       answer.then((message) => {
         this.deliver(message);
         // the login has changed, and only a new connection tells the core who the user is now
-        if (message.type === 'error' && /login of another user/.test(message.error.message))
+        if (message.type === 'error' && subcodeOf(message.error) === 'other-user')
           throw new Error('the user has changed');
       }),
     );

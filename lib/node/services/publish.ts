@@ -5,11 +5,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { warnOfMisspellings } from '../../base/misspelling.js';
-import { ceilingMs } from '../../base/retry.js';
-import { TIMEOUTS } from '../../base/timeouts.js';
 import { type AppendRequest, OVERLOADED } from '../../core/log/append.js';
 import type { Random } from '../../core/runtime/random.js';
-import { NEVER } from '../../core/runtime/timers.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
@@ -20,6 +17,7 @@ import { encodeData } from '../../wire/payload.js';
 import type { Intake } from '../access/limits/intake.js';
 import type { OwnPublishes } from '../access/limits/own-publishes.js';
 import { append, type CoreAccess } from '../process/core-queries.js';
+import { type PublishCaller, PublishRetries } from './publish-retries.js';
 import type { RetryOrder } from './retry-order.js';
 
 export interface PublishContext extends CoreAccess {
@@ -50,8 +48,6 @@ const OPTION_NAMES: readonly (keyof AppPublishOptions)[] = ['id', 'as', 'keep', 
 
 /** Number of random bytes in a message id that the node chooses. Few, because the id stays in memory with the message. */
 export const ID_BYTES = 8;
-const FIRST_RETRY_DELAY_MS = 50;
-const RETRY_DELAY_MAX_MS = 1_000;
 export const ALL_MESSAGES = null;
 
 /** A checked message that does not have its random id yet. */
@@ -114,63 +110,34 @@ export function deleteMessages(
   return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, { connection });
 }
 
-interface Caller {
-  readonly connection?: Duplex | undefined;
-  readonly isOldest?: () => boolean;
-}
-
-async function store(
-  context: PublishContext,
-  message: Draft,
-  { connection, isOldest }: Caller = {},
-): Promise<PublishedResult> {
+async function store(context: PublishContext, message: Draft, caller: PublishCaller = {}): Promise<PublishedResult> {
   const { channel } = message;
   const { ownPublishes, retryOrder, intake } = context;
+  const { connection } = caller;
   // a request over a connection skips the queue of the app's own calls: it needs no order with them, and could become stale there
   const isQueued = connection === undefined;
   if (isQueued && ownPublishes.isFull) throw intake.refusal();
   // the owner keeps numbered messages in order, and ephemeral ones must not wait
   const call = isQueued && message.seq === 0 && message.kind !== 'ephemeral' ? retryOrder.begin(channel) : null;
-  const firstTriedAt = context.now();
-  const deadlineAt = firstTriedAt + TIMEOUTS.publishDeadlineMs;
-  let tries = 0;
+  const retries = new PublishRetries(context, caller);
   const appendInTime = (): Promise<AppendResult> =>
-    context.now() > deadlineAt ? Promise.resolve(OVERLOADED) : append(context, message, firstTriedAt);
+    retries.isPastDeadline ? Promise.resolve(OVERLOADED) : append(context, message, retries.firstTriedAt);
   const attempt = (): Promise<AppendResult> => {
-    if (isQueued) return ownPublishes.run(message.data.length, appendInTime, tries > 0);
-    return tries > 0 && connection.destroyed ? Promise.reject(plainError('timeout')) : appendInTime();
+    if (isQueued) return ownPublishes.run(message.data.length, appendInTime, retries.hasBegun);
+    return retries.hasBegun && connection.destroyed ? Promise.reject(plainError('timeout')) : appendInTime();
   };
-  let mayBeStored = false;
   let isAnswered = false;
-  /** Since when the owner has lacked an earlier message that was acknowledged. */
-  let stuckSince = NEVER;
   try {
     let result = await (call === null ? attempt() : retryOrder.firstAttempt(call, attempt));
-    for (;;) {
-      isAnswered = true;
-      if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
+    while (!result.ok) {
       const error = new HalodError(result.code, result.message);
-      if (!error.retry) throw mayBeStored ? afterTimeout(error) : error;
-      isAnswered = false;
-      const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries++);
-      stuckSince = error.code === 'order' && isOldest?.() ? Math.min(stuckSince, context.now()) : NEVER;
-      if (context.now() - stuckSince >= TIMEOUTS.missingEarlierMs) throw mayBeStored ? afterTimeout(error) : error;
-      const isTooLate = context.now() + waitMs > deadlineAt;
-      const failsFast = connection !== undefined && error.code === 'copies';
-      if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
-      mayBeStored ||= error.code === 'timeout';
+      isAnswered = !error.retry;
+      const waitMs = retries.delayOrThrow(error);
       result = await (call === null ? delay(waitMs).then(attempt) : retryOrder.retry(call, waitMs, attempt));
     }
+    isAnswered = true;
+    return { id: result.id, channel, position: result.position, copies: result.copies };
   } finally {
     if (call !== null) retryOrder.end(call, isAnswered);
   }
-}
-
-/**
- * The error for a retry that is refused after an earlier attempt timed out. A refusal promises that no attempt was
- * stored, but only `exists` and `deleted` hold for the earlier attempt too. Other codes become `unknown`.
- */
-function afterTimeout(refusal: HalodError): HalodError {
-  if (['exists', 'deleted', 'unknown'].includes(refusal.code)) return refusal;
-  return new HalodError('unknown', `it is now refused with ${refusal.code}, but an earlier attempt may be stored`);
 }

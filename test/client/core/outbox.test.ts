@@ -1,6 +1,6 @@
 /** The outbox under virtual time. Each `Tab` is a page; a reload is a new one with the same storage. */
 import test from 'ava';
-import { type ErrorCode, HalodError } from '../../../lib/base/errors.js';
+import { type ErrorCode, type ErrorSubcode, HalodError, withSubcode } from '../../../lib/base/errors.js';
 import { dataOf, Outbox, type OutboxPorts } from '../../../lib/client/core/outbox.js';
 import { type OutboxOptions, saveMessage } from '../../../lib/client/core/saved-message.js';
 import type { PublishOutcome } from '../../../lib/wire/messages.js';
@@ -108,10 +108,12 @@ class Tab {
   }
 
   /** Answers the latest attempt. */
-  answer(code?: ErrorCode, text?: string): this {
+  answer(code?: ErrorCode, text?: string, subcode?: ErrorSubcode): this {
     this.sent();
     const stored = { id: 'stored', channel: 'room', position: '1~', copies: 2 };
-    const outcome: PublishOutcome = code ? { error: new HalodError(code, text).toBody() } : stored;
+    const outcome: PublishOutcome = code
+      ? { error: withSubcode(subcode, new HalodError(code, text)).toBody() }
+      : stored;
     this.client.receive(this.client.newestConnection, { type: 'published', ref: this.#ref, results: [outcome] });
     return this.wait(0);
   }
@@ -239,6 +241,21 @@ for (const [code, text] of [
     for (const tab of tabs) t.deepEqual([tab.unsent, tab.heldUp], [[], [code]]);
   });
 }
+
+test('a timeout counts as a refusal by its subcode, whatever its text', (t) => {
+  const outcomesAfter = (subcode?: ErrorSubcode): string[] =>
+    new Tab(new Browser()).connect('ann').write('a').answer('timeout', 'late', subcode).idle(3_000).answer('ended')
+      .outcomes;
+  t.deepEqual([outcomesAfter('app-timeout'), outcomesAfter()], [['ended'], ['unknown']]);
+});
+
+test('`unauthorized` ends a message only if no login would help', (t) => {
+  const unsentAfter = (text: string, subcode?: ErrorSubcode): string[] =>
+    new Tab(new Browser()).connect('ann').write('a').answer('unauthorized', text, subcode).unsent;
+  t.deepEqual(unsentAfter('only for apps', 'needs-api-key'), ['a unauthorized']);
+  t.deepEqual(unsentAfter('publishing needs the API key'), ['a unauthorized']);
+  t.deepEqual(unsentAfter('refused by the application; if an API key was sent, it is wrong'), []);
+});
 
 test('refusals do not make up for an attempt that may have stored the message', (t) => {
   const tab = new Tab(new Browser()).connect('ann').write('a').answer('timeout');

@@ -1,6 +1,6 @@
 /** What happens to a client and its calls while its token is being replaced. */
 import test from 'ava';
-import { CLOSE, HalodError } from '../../../lib/base/errors.js';
+import { CLOSE, HalodError, withSubcode } from '../../../lib/base/errors.js';
 import { CLIENT_LIMITS } from '../../../lib/client/core/limits.js';
 import { PatternSubscription } from '../../../lib/client/pattern-subscription.js';
 import { runPattern } from '../../../lib/client/patterns.js';
@@ -55,6 +55,16 @@ test('calls that meet an expired token share one renewal, and are sent again', (
   }
   s.advance(500);
   t.deepEqual([s.tokensRequested, takeCalls().length], [2, 2]);
+});
+
+test('a call that needs the API key fails without a new token', (t) => {
+  const s = loggedIn();
+  const sent = s.publish('room', '1');
+  s.flush();
+  const { ref } = s.takeSent(s.newestConnection, 'publish')[0]!;
+  const error = withSubcode('needs-api-key', new HalodError('unauthorized', 'only for apps')).toBody();
+  s.receive(s.newestConnection, { type: 'error', ref, error });
+  t.deepEqual([s.tokensRequested, sent.outcome], [1, { error }]);
 });
 
 test('a client tries expired tokens for longer than invalid ones, but not forever', (t) => {

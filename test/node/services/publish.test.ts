@@ -27,12 +27,20 @@ for (const [first, second, code] of [
   ['timeout', 'ended', 'unknown'],
   ['timeout', 'keys-full', 'unknown'],
   ['timeout', 'exists', 'exists'],
+  ['timeout', 'deleted', 'deleted'],
   ['copies', 'ended', 'ended'],
+  ['overloaded', 'ended', 'ended'],
 ] as const) {
   test(`after \`${first}\` and then \`${second}\`, a publish fails with \`${code}\``, async (t) => {
     await t.throwsAsync(publish(refusing(first, second), DRAFT), { code });
   });
 }
+
+test('at its deadline, a publish fails with the last refusal only if no attempt may be stored', async (t) => {
+  const refusals = Array<ErrorCode>(6).fill('copies');
+  await t.throwsAsync(publish(refusing('overloaded', ...refusals), DRAFT), { code: 'copies' });
+  await t.throwsAsync(publish(refusing('timeout', ...refusals), DRAFT), { code: 'timeout' });
+});
 
 test('a numbered message stops waiting for an earlier one only if that was acknowledged', async (t) => {
   await t.throwsAsync(

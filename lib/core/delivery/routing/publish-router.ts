@@ -9,7 +9,9 @@
  * second.
  */
 
+import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
+import { isRefusal } from '../../../base/refusals.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
 import { newEntry, withTime } from '../../../wire/entry/entry-bytes.js';
@@ -198,12 +200,14 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     this.finish(this.#resultOfAllAttempts(result));
   }
 
-  /** Some codes promise that the message was not stored. They become `timeout` if an earlier attempt may have stored it. */
+  /** A temporary refusal becomes `timeout` if an earlier attempt may have stored the message. The owner corrects the final ones. */
   #resultOfAllAttempts(last: AppendResult): AppendResult {
     if (last.ok) return last;
     if (last.code === 'overloaded' && this.attempts > 1)
       return refusal('timeout', `an earlier attempt may be stored, so retry with the same id; ${last.message}`);
-    return this.#mayBeStored && (last.code === 'copies' || last.code === 'order') ? TIMED_OUT : last;
+    if (!this.#mayBeStored) return last;
+    const error = new HalodError(last.code, last.message);
+    return error.retry && isRefusal(error) ? TIMED_OUT : last;
   }
 
   /** Gives the final result to the publisher, or to the node that forwarded the publish. */

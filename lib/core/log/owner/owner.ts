@@ -4,6 +4,7 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
+import { dependsOnChannelState, refusedInDoubt } from '../../../base/refusals.js';
 import { remember } from '../../../base/remember.js';
 import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
 import { S_MAX, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -177,9 +178,9 @@ export class Owner {
 
   /** A refusal promises that no attempt was stored. If an earlier one may have been, the answer is `unknown`. */
   #refuse(request: EntryRequest, channel: Channel | undefined, result: AppendResult): void {
-    const dependsOnState = !result.ok && ['ended', 'not-found', 'forbidden', 'keys-full'].includes(result.code);
+    const dependsOnState = !result.ok && dependsOnChannelState(result.code);
     if (!dependsOnState || !this.#mayHaveStoredAttempt(request, channel)) return request.done(result);
-    request.done(refusal('unknown', `it is now refused with ${result.code}, but an earlier attempt may be stored`));
+    request.done(refusal('unknown', refusedInDoubt(result.code)));
   }
 
   /** Whether an earlier attempt may be stored on a previous owner, or may have been stored and then cleared. */

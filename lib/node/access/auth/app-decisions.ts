@@ -3,7 +3,7 @@
  * refresh. It does not remember refusals, because the user may become a member of the channel a moment later.
  */
 
-import { HalodError } from '../../../base/errors.js';
+import { HalodError, withSubcode } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
 import { textOfThrown } from '../../../base/thrown.js';
@@ -115,7 +115,9 @@ export async function withTimeout<T>(answer: T | Promise<T>): Promise<T> {
   if (typeof (answer as Promise<T> | undefined)?.then !== 'function') return answer;
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new HalodError('timeout', 'the application did not answer')), TIMEOUTS.appAnswerMs);
+    const giveUp = (): void =>
+      reject(withSubcode('app-timeout', new HalodError('timeout', 'the application did not answer')));
+    timer = setTimeout(giveUp, TIMEOUTS.appAnswerMs);
   });
   return Promise.race([answer, timeout]).finally(() => clearTimeout(timer));
 }

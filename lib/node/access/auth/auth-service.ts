@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { plainError } from '../../../base/error-meanings.js';
-import { HalodError } from '../../../base/errors.js';
+import { HalodError, withSubcode } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
@@ -118,7 +118,7 @@ export class AuthService implements Required<Pick<AppCallbacks, 'authenticate' |
     try {
       // the client has already received a timeout, so do not ask
       if (performance.now() - askedAt > TIMEOUTS.appAnswerMs)
-        throw new HalodError('timeout', 'the application is too slow');
+        throw withSubcode('app-timeout', new HalodError('timeout', 'the application is too slow'));
       return await this.#ask(question, headers, read);
     } finally {
       // the next waiting call takes this one's place; `FairQueue` names its items `session`

@@ -6,7 +6,7 @@
  */
 
 import type { IncomingMessage } from 'node:http';
-import { HalodError } from '../../../base/errors.js';
+import { HalodError, withSubcode } from '../../../base/errors.js';
 import { usesTokens } from '../../../config/complete.js';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Permissions } from '../../../core/clients/access/permissions.js';
@@ -265,7 +265,7 @@ export class Authenticator {
     if (callers.includes('client') || (callers.includes('token') && this.requiresTokens)) return;
     this.#ports.stats.refusedKeys++;
     const hint = this.#keys.isEmpty ? ', and this node has none: start it with --api-key (in createNode: apiKey)' : '';
-    throw new HalodError('unauthorized', `this call needs the API key${hint}`);
+    throw withSubcode('needs-api-key', new HalodError('unauthorized', `this call needs the API key${hint}`));
   }
 
   async #authenticateToken({ token, bearer }: Credentials, request: IncomingMessage | null): Promise<Principal> {

@@ -1,6 +1,6 @@
 /** Checks each message of a client before it is stored: first with its channel's schema, then with `onPublish` or `--publish-url`. */
 
-import { HalodError } from '../../../base/errors.js';
+import { HalodError, withSubcode } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeOptions, StandardSchema } from '../../../config/options.js';
@@ -136,7 +136,9 @@ export class PublishHook {
     };
     const decision = findReplacement().catch((error: unknown) => this.#throwForAppError(error));
     const replacement = await withTimeout(decision).catch((error: HalodError) => {
-      throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
+      throw error.code === 'refused'
+        ? error
+        : withSubcode(error.toBody().subcode, new NoAnswer(error.code, error.message));
     });
     return replacement === undefined ? item : { ...item, data: this.#encode(replacement, changedBy) };
   }

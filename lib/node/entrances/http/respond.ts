@@ -1,7 +1,7 @@
 /** Sends answers over HTTP: JSON, errors, and the CORS headers for browsers. */
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { ERRORS, HalodError } from '../../../base/errors.js';
+import { ERRORS, HalodError, withSubcode } from '../../../base/errors.js';
 import type { PublishOutcome } from '../../../wire/messages.js';
 import { ComeBackLater } from '../../access/auth/hook-calls.js';
 import { refuseWithEvent } from './event-source.js';
@@ -74,7 +74,9 @@ export async function sendErrorUnread(response: ServerResponse, error: HalodErro
 export function publishResultOf(isSingle: boolean, outcomes: readonly PublishOutcome[]): string | HalodError {
   if (!isSingle) return `{"results":${JSON.stringify(outcomes)}}`;
   const first = outcomes[0]!;
-  return 'error' in first ? new HalodError(first.error.code, first.error.message) : JSON.stringify(first);
+  if (!('error' in first)) return JSON.stringify(first);
+  const { code, message, subcode } = first.error;
+  return withSubcode(subcode, new HalodError(code, message));
 }
 
 export function errorJson(error: HalodError): string {

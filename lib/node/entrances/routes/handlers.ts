@@ -1,7 +1,7 @@
 /** Answers the HTTP calls of clients, publishers and workers. */
 
 import { plainError } from '../../../base/error-meanings.js';
-import { HalodError } from '../../../base/errors.js';
+import { HalodError, withSubcode } from '../../../base/errors.js';
 import { frameBytesMaxOf, LIMITS } from '../../../base/limits.js';
 import { publishForbidden } from '../../../core/clients/access/refusal-reason.js';
 import { presenceCost, rateError } from '../../../core/clients/session/request-costs.js';
@@ -49,12 +49,13 @@ export interface ChannelCallContext
   readonly accessWarnings: readonly string[];
 }
 
+const OTHER_USER = 'the request has the login of another user than its author';
+
 /** Answers once every message is stored or has failed. JSON data is passed on as the text that came in. */
 export async function publish(call: Call, context: ChannelCallContext): Promise<void> {
   const { request, response, access, quotas } = call;
   const expectedUser = call.target.query.get('author') ?? access.user;
-  if (expectedUser !== access.user)
-    throw new HalodError('unauthorized', 'the request has the login of another user than its author');
+  if (expectedUser !== access.user) throw withSubcode('other-user', new HalodError('unauthorized', OTHER_USER));
   // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
   if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
     // `forbidden` if another token or a login could allow it
@@ -62,7 +63,7 @@ export async function publish(call: Call, context: ChannelCallContext): Promise<
     const why = access.user === '' ? 'it is anonymous' : 'its token allows that for no channel';
     const refusal = dependsOnUser
       ? new HalodError('forbidden', `this client may not publish: ${why}`)
-      : new HalodError('unauthorized', 'publishing needs the API key');
+      : withSubcode('needs-api-key', new HalodError('unauthorized', 'publishing needs the API key'));
     context.stats.publishesRefused++;
     context.userLog.onRefusal(access.user, 'publish', '', refusal);
     throw refusal;

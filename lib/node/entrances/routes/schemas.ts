@@ -109,6 +109,7 @@ export const FAILURE = object({
     code: described(TEXT, 'What went wrong, for programs'),
     message: described(TEXT, 'What went wrong, for people'),
     retry: described(FLAG, 'Whether the same request may succeed later'),
+    'subcode?': described(TEXT, 'A special case of `code`, for client libraries'),
   }),
 });
 export const MEMBER = object({
