@@ -146,7 +146,7 @@ export class PublishHook {
   /**
    * Handles a refused retry. The app may have accepted the first attempt, at a node that died before acknowledging it. If
    * the owner has the message, this resolves with the probe, which the owner will acknowledge as a duplicate.
-   * @throws `error` if the message is not stored
+   * @throws `error` if the message is not stored, and `unknown` if the owner cannot tell
    */
   async #acceptIfAlreadyStored(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
     const { id, seq = 0, ageMs = 0 } = item;
@@ -155,9 +155,11 @@ export class PublishHook {
     const { edit, result } = await this.#probe(item, user);
     const { kind: _, ...plain } = item;
     if (result.ok) return { ...plain, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
+    if (result.code === 'unknown')
+      throw new HalodError('unknown', `${(error as Error).message}; but an earlier attempt may be stored`);
     const probeError = new NoAnswer(result.code, result.message);
-    const mayBeStored = probeError.retry && probeError.code !== 'order';
-    throw mayBeStored ? probeError : error;
+    const isUnanswered = probeError.retry && probeError.code !== 'order';
+    throw isUnanswered ? probeError : error;
   }
 
   /**

@@ -6,7 +6,12 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { connect } from '../../../../lib/client/index.js';
+import { DEFAULTS } from '../../../../lib/config/options.js';
+import { ALL_GRANTS } from '../../../../lib/core/delivery/grants.js';
+import { refusal } from '../../../../lib/core/log/append.js';
 import { type CreateNodeOptions, createNode, HalodError, type Node } from '../../../../lib/index.js';
+import { PublishHook } from '../../../../lib/node/access/auth/publish-hook.js';
+import { Stats } from '../../../../lib/node/process/stats.js';
 import { post, startNode, until } from '../../running.js';
 
 const KEY = 'k'.repeat(32);
@@ -76,6 +81,19 @@ test('after the death of its node, a message comes to the hook of the next one w
   t.deepEqual(new Set([...ids, (await publishing).id]), new Set(ids.slice(-1)));
   t.deepEqual(await stored(survivor), [1]);
 });
+
+for (const [probed, code] of [
+  ['not-found', 'refused'],
+  ['unknown', 'unknown'],
+  ['timeout', 'timeout'],
+] as const) {
+  test(`if the hook refuses a retry, and the owner's search for it ends with \`${probed}\`, the client gets \`${code}\``, async (t) => {
+    const ports = { stats: new Stats(), newId: () => 'new', publish: async () => refusal(probed), warn: () => {} };
+    const hook = new PublishHook(DEFAULTS, () => Promise.reject(new Error('the room is closed')), ports);
+    const retry = { channel: 'room', data: '1', id: 'one', ageMs: 5_000 };
+    await t.throwsAsync(hook.check({ user: 'ann', grants: ALL_GRANTS }, 'ann', retry), { code });
+  });
+}
 
 test('a schema checks and converts data, but not the removal of a key, and the hook sees nothing that is forbidden', async (t) => {
   const seen: unknown[] = [];
