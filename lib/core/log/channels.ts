@@ -438,6 +438,7 @@ export class Channels {
   #checkWaitingPublishes(now: number): void {
     if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
     this.#delivery.expire(now);
+    this.#owner.expireThrottled(now);
     this.#delivery.hedge(now);
   }
 
@@ -478,7 +479,7 @@ export class Channels {
 
   needsFlush(now: number): boolean {
     if (this.#earlyFlushError !== null || this.#hasReceived || this.#takeover.hasWork) return true;
-    if (this.store.shortfalls.hasChanges) return true;
+    if (this.store.shortfalls.hasChanges || this.#owner.canRetryThrottled) return true;
     return this.#delivery.hasWork || this.copies.sendTimes.earliest <= now || (this.#journal?.hasWork ?? false);
   }
 
@@ -489,6 +490,7 @@ export class Channels {
     this.#hasReceived = false;
     this.store.stamps.onStamp(this.store.closed, this.store.closed.floor, now);
     this.lease.update(now);
+    if (this.#owner.canRetryThrottled) this.#owner.retryThrottled(now);
     this.#journal?.flush();
     // right after the write, so that the answers arrive before the next one
     this.withdrawal.askIfDue(now);

@@ -60,10 +60,15 @@ export class Owner {
   readonly #delivery: Delivery;
   readonly #journal: Journal | null;
   readonly #ports: OwnerPorts;
-  /** Publishes that wait until this node serves their slot. `shares` keeps one sender from filling the queue. */
+  /**
+   * Publishes that wait until this node serves their slot, or that are throttled (`#mustThrottle`). `shares` keeps one
+   * sender from filling the queue.
+   */
   readonly #queues = new Map<Slot, { readonly requests: EntryRequest[]; readonly shares: QueueShares }>();
   readonly #inFlightShares = new QueueShares(LIMITS.publishesInFlightMax);
   #isPaused = false;
+  /** Since when throttled publishes have waited without progress; null if there are none. */
+  #throttledSince: number | null = null;
   /** When this node last began to serve a slot, or lost one. */
   #slotsChangedAt = Number.NEGATIVE_INFINITY;
   /** The entries with `while: 'connected'` that were appended since the last `takeBoundValues`. */
@@ -84,10 +89,46 @@ export class Owner {
     // without a table this node owns no slot, so any number will do
     const slot = channel?.slot.number ?? this.#copies.table?.slotOf(request.entry.channel) ?? 0;
     const role = this.#copies.role(slot);
-    if (role === ROLE.serving && !this.#isPaused && this.#ports.health.lease.isValid(now))
-      this.#accept(request, channel, slot, now);
-    else if (role === ROLE.none) request.done(SLOT_MOVED);
-    else this.#enqueue(request, slot, now);
+    if (role === ROLE.none) return request.done(SLOT_MOVED);
+    const isServing = role === ROLE.serving && !this.#isPaused && this.#ports.health.lease.isValid(now);
+    if (isServing && !this.#mustThrottle(request.entry, slot)) return this.#accept(request, channel, slot, now);
+    if (isServing) this.#throttledSince ??= now;
+    this.#enqueue(request, slot, now);
+  }
+
+  /**
+   * A job of a `refuse` group waits while too many such jobs are uncommitted. Otherwise a node that is cut off could
+   * return with more jobs than fit, and they would push out acknowledged ones. Later jobs of the slot wait behind it.
+   */
+  #mustThrottle(entry: Entry, slot: Slot): boolean {
+    const followsThrottled = this.#throttledSince !== null && this.#queues.has(slot);
+    if (!followsThrottled && this.#hasRoomForWork) return false;
+    return !isFromUpkeep(entry) && this.#store.work.hasRefusingGroup(entry.channel);
+  }
+
+  get #hasRoomForWork(): boolean {
+    const bytes = this.#delivery.uncommittedWorkBytes;
+    if (bytes === 0 || this.#copies.isAlone) return true;
+    return bytes < this.#store.work.uncommittedBytesMax(this.#copies.table!.members.length);
+  }
+
+  get canRetryThrottled(): boolean {
+    return this.#throttledSince !== null && this.#hasRoomForWork;
+  }
+
+  /** Slots take turns, because a slot whose publishes are throttled again goes to the end of `#queues`. */
+  retryThrottled(now: number): void {
+    this.#throttledSince = null;
+    for (const slot of [...this.#queues.keys()]) {
+      if (this.#hasRoomForWork) this.#appendQueued(slot, now);
+      else this.#throttledSince = now;
+    }
+  }
+
+  /** Answers `timeout` to the waiting publishes if no commit has made room for as long as a commit may take. */
+  expireThrottled(now: number): void {
+    const waitedMs = now - (this.#throttledSince ?? now);
+    if (waitedMs > this.#store.options.ackTimeoutMs) this.expireQueued();
   }
 
   #enqueue(request: EntryRequest, slot: Slot, now: number): void {
@@ -101,6 +142,10 @@ export class Owner {
   /** Handles the waiting publishes. Call it when this node begins to serve the slot, or loses it. */
   retryQueued(slot: Slot, now: number): void {
     this.#slotsChangedAt = now;
+    this.#appendQueued(slot, now);
+  }
+
+  #appendQueued(slot: Slot, now: number): void {
     const queue = this.#queues.get(slot)?.requests ?? [];
     this.#queues.delete(slot);
     for (const request of queue) this.append(request, now);
@@ -111,6 +156,7 @@ export class Owner {
   }
 
   expireQueued(): void {
+    this.#throttledSince = null;
     for (const { requests } of this.#queues.values()) for (const request of requests.splice(0)) request.done(TIMED_OUT);
   }
 
@@ -271,10 +317,12 @@ export class Owner {
     const slot = this.#store.slot(channel.slot.number);
     if (request.entry.while !== undefined) this.#bound.push(request.entry);
     const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
+    const workBefore = this.#store.work.refusingBytes;
     this.#store.append(log, channel, request.entry, now, request.firstTriedAt);
+    const workBytes = Math.round(this.#store.work.refusingBytes - workBefore);
     const address = log.recentAddress(log.end)!;
     this.#journal?.onAppended(address);
-    const publish = new WaitingPublish(request, channel, log, this.#store.entries.at(address), now);
+    const publish = new WaitingPublish(request, channel, log, this.#store.entries.at(address), now, workBytes);
     this.#delivery.onAppended(publish);
     const forwarder = this.#copies.replicateNewEntry(log, request.ackDelegate?.node, now);
     if (forwarder !== null && this.#mayDelegate(channel)) forwarder.delegate(publish);

@@ -52,6 +52,8 @@ export class Delivery {
   #outgoingChannel: Channel | null = null;
   /** Invariant: the number of unanswered publishes in `#uncommitted` and `#toAnswer`. */
   #inFlight = 0;
+  /** Invariant: the sum of `workBytes` in `#uncommitted`. */
+  #uncommittedWorkBytes = 0;
   #committed = 0;
   #hedges = 0;
 
@@ -71,6 +73,10 @@ export class Delivery {
 
   get inFlight(): number {
     return this.#inFlight;
+  }
+
+  get uncommittedWorkBytes(): number {
+    return this.#uncommittedWorkBytes;
   }
 
   get counters() {
@@ -117,12 +123,19 @@ export class Delivery {
     assert(publish.s > log.committed, 'an entry is not committed before it is appended');
     log.queueNumber ||= this.#uncommitted.add(new Deque());
     this.#uncommitted.get(log.queueNumber)!.push(publish);
+    this.#uncommittedWorkBytes += publish.workBytes;
     this.#inFlight++;
     this.recheckCommit(log);
   }
 
   hasUncommitted(log: SlotLog): boolean {
     return log.queueNumber > 0;
+  }
+
+  #takeFirst(pending: Deque<WaitingPublish>): WaitingPublish {
+    const publish = pending.shift()!;
+    this.#uncommittedWorkBytes -= publish.workBytes;
+    return publish;
   }
 
   #deleteQueue(log: SlotLog): void {
@@ -194,7 +207,7 @@ export class Delivery {
     const pending = this.#uncommitted.get(log.queueNumber);
     if (pending === undefined) return;
     for (let next = pending.peek(); next !== undefined && next.s <= log.committed; next = pending.peek()) {
-      pending.shift();
+      this.#takeFirst(pending);
       this.#committed++;
       this.#toAnswer.push(next);
       const { channel, s, stamp } = next;
@@ -386,7 +399,7 @@ export class Delivery {
     for (const [, pending] of this.#uncommitted) {
       const { log } = pending.peek()!;
       if (!isLost(log.slot)) continue;
-      while (pending.length > 0) this.#leaveToNextOwner(pending.shift()!);
+      while (pending.length > 0) this.#leaveToNextOwner(this.#takeFirst(pending));
       this.#deleteQueue(log);
     }
     this.#answerWaiting(({ channel }) => isLost(channel.slot), MOVED_IN_DOUBT);

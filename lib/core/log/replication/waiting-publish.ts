@@ -23,6 +23,8 @@ export class WaitingPublish {
   readonly stamp: number;
   /** When the publish began to wait. */
   readonly since: number;
+  /** What the entry has added to the work of `refuse` groups. */
+  readonly workBytes: number;
   /** The publisher has got its answer, which may be an error such as `timeout`. */
   isAnswered = false;
   /** The entry has been passed to the `CommitWatcher`. */
@@ -31,13 +33,14 @@ export class WaitingPublish {
   readonly #buffer: Buffer;
   readonly #start: number;
 
-  constructor(request: EntryRequest, channel: Channel, log: SlotLog, stored: EntryReader, now: number) {
+  constructor(request: EntryRequest, channel: Channel, log: SlotLog, stored: EntryReader, now: number, workBytes = 0) {
     this.request = request;
     this.channel = channel;
     this.log = log;
     this.s = stored.s;
     this.stamp = stored.stamp;
     this.since = now;
+    this.workBytes = workBytes;
     this.#buffer = stored.buffer;
     this.#start = stored.start;
   }

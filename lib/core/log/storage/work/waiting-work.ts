@@ -180,6 +180,22 @@ export class WaitingWork {
 
   // refusing publishes
 
+  get refusingBytes(): number {
+    return this.#ofRefusing.bytes;
+  }
+
+  /**
+   * How much work of `refuse` groups one of these owners may have uncommitted. Other owners do not know of that work, so
+   * they may fill the groups' shares meanwhile. All of it must therefore fit into the memory outside the shares.
+   */
+  uncommittedBytesMax(owners: number): number {
+    return ((1 - WORK_SHARE) * (this.#ports.memoryBytes - this.#ports.fixedBytes())) / owners;
+  }
+
+  hasRefusingGroup(channel: string): boolean {
+    return this.#holds.find(channel).some(({ refuses }) => refuses);
+  }
+
   #isFull(backlog: GroupBacklog): boolean {
     return backlog.refuses && this.usedShareOf(backlog) >= 1;
   }
