@@ -16,6 +16,7 @@ import { hasPassedThrough, retriedJsonOf } from './dead-letters.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
 import { RecordsWriter, readDueTimes, readRecords } from './open-records.js';
 import { acknowledgedUpTo, type ChannelCursor, type SavedLedger, withSkipped } from './saved-ledger.js';
+import { type Outcome, type Settlement, WorkerResults } from './settlement.js';
 import type { GroupSettings } from './storage.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
@@ -70,14 +71,6 @@ export interface BatchSize {
   readonly channels: number;
   /** The number of waiting workers, among which the free channels are divided. */
   readonly workers: number;
-}
-
-/** A worker's results, as indexes into its batch. A `done` of null means all messages. Unlisted messages go back to their queues. */
-export interface Settlement {
-  readonly done: readonly number[] | null;
-  readonly failed: readonly number[];
-  /** These stay leased. */
-  readonly keep?: readonly number[] | undefined;
 }
 
 type Attempts = Pick<Task, 'tries' | 'lease' | 'dueAt'>;
@@ -478,32 +471,29 @@ export class GroupLedger {
     return busySlots.size === 0 ? free : free.filter(({ tasks }) => !busySlots.has(slotOfPlace(tasks[0]!.item)));
   }
 
-  /**
-   * Takes messages out of a lease, which ends if it keeps none. Each channel keeps its order: if its second message has failed, its
-   * third is handed out again too, even if the worker has done it. Likewise the third stays leased while the second does.
-   */
-  settle(lease: BatchLease, { done, failed, keep }: Settlement, time: number): void {
-    const [doneIndexes, failedIndexes, keptIndexes] = [done && new Set(done), new Set(failed), new Set(keep)];
-    const unfinished = new Map<Queue, 'kept' | 'stopped'>();
+  /** Applies a worker's results to its lease, which ends if it keeps no message. */
+  settle(lease: BatchLease, settlement: Settlement, time: number): void {
+    const results = new WorkerResults(settlement);
+    // by channel, the outcome of the previous message, unless that has finished
+    const unfinished = new Map<Queue, Outcome>();
     const finished: Task[] = [];
     lease.retain((task, i) => {
-      // a placeholder's channel is only a guess, so the rule about order does not apply to it
+      // a placeholder's channel is only a guess, so it takes no part in that channel's order
       const isInOrder = !(task.isGone && this.#placeholders.has(task));
-      const earlier = isInOrder && unfinished.size > 0 ? unfinished.get(task.queue) : undefined;
-      const isUndone = failedIndexes.has(i) || doneIndexes?.has(i) === false;
-      const isKept = earlier !== 'stopped' && (keptIndexes.has(i) || (earlier === 'kept' && !isUndone));
-      if (isInOrder && (isKept || isUndone)) unfinished.set(task.queue, isKept ? 'kept' : 'stopped');
-      if (isKept) return true;
-      if (failedIndexes.has(i)) task.dueAt = time + waitMsAfter(++task.tries, this.#settings);
+      const previous = isInOrder ? unfinished.get(task.queue) : undefined;
+      const outcome = results.outcomeOf(i, previous ?? 'finished');
+      if (isInOrder && outcome !== 'finished') unfinished.set(task.queue, outcome);
+      if (outcome === 'kept') return true;
+      if (outcome === 'failed') task.dueAt = time + waitMsAfter(++task.tries, this.#settings);
       this.#release(task);
-      if (task.isGone || (earlier === undefined && !isUndone)) finished.push(task);
+      if (outcome === 'finished' || task.isGone) finished.push(task);
       return false;
     });
     if (lease.tasks.length === 0) this.#leases.delete(lease.receipt);
     const served = new Set(finished.map(({ queue }) => queue));
     this.#remove(finished);
     const copy = this.#gapCopies.get(lease);
-    if (copy !== undefined && !copy.gap.isRemoved && doneIndexes?.has(copy.index) !== false) this.#drop([copy.gap]);
+    if (copy !== undefined && !copy.gap.isRemoved && results.isDone(copy.index)) this.#drop([copy.gap]);
     // a channel that was served goes to the end of the line
     for (const queue of served)
       if (queue.tasks.length > 0 && this.#queues.delete(queue.channel)) this.#queues.set(queue.channel, queue);
