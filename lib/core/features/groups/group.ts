@@ -1,6 +1,8 @@
 /**
  * A group at the node that owns it. It reads its channels like any reader of a pattern, and hands the messages out to the workers
  * that wait. The ledger records the leases and acknowledgements. It is stored before a worker is answered, so the next owner knows them.
+ *
+ * A read and a write can be under way at once, so each has its own states, in ledger-reader.ts and ledger-writer.ts.
  */
 
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
@@ -9,7 +11,7 @@ import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { gapItem } from '../../../wire/peer/pattern-items.js';
 import { type PatternMessageOf, WIRE_WITH_RETRIES } from '../../../wire/peer/patterns.js';
-import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
+import { parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import { isLive } from '../../cluster/membership/types.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
@@ -20,17 +22,16 @@ import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply, type RequestParts } from '../patterns/requests.js';
 import { retriesOf } from './attempts.js';
 import { NO_ATTEMPT, wireOf } from './calls.js';
-import { deadLetterDataOf } from './dead-letters.js';
+import { DeadLetterWriter } from './dead-letter-writer.js';
 import { DeepChannels } from './deep-channels.js';
-import { GroupLedger, OPEN_TASKS_MAX, type Task } from './ledger.js';
+import { GroupLedger } from './ledger.js';
+import { LedgerReader } from './ledger-reader.js';
+import { LedgerWriter } from './ledger-writer.js';
 import { deadLetterChannelOf, withRetryChannel } from './names.js';
 import type { GroupSettings, GroupStorage, SavedGroup, StorageParts } from './storage.js';
 
 /** While no messages come, the ledger is still stored whenever its position has moved this far, so that the position does not expire. */
 const IDLE_SAVE_MS = 60_000;
-
-/** If the last read is older than this, the group reads again before it passes a message on, which may have been deleted since. */
-const STALE_MS = 1_000;
 
 /** If the cluster's time moves further than this between two ticks, the node has stalled or the clock was set. */
 const JUMP_MS = 1_000;
@@ -44,8 +45,6 @@ const FULL_MS = 250;
  * refused at the next, which aborts the job.
  */
 const GRACE = { ms: TIMEOUTS.renewalMs + 500, afterLossMs: 20_000 } as const;
-
-const WARNING_INTERVAL_MS = 10 * 60_000;
 
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
@@ -82,36 +81,30 @@ interface Call<Request = PatternMessageOf<'group-next' | 'group-ack'>> {
   readonly readsBefore: number;
 }
 
+/**
+ * - `loading`: the open messages of the saved ledger are being read again. Workers wait, nothing is written, and a
+ *   failed read ends the group.
+ * - `running`: the group serves its workers. A failed read refuses only the calls that wait for messages.
+ * - `ended`: all calls have been refused, and nothing is read. The next call loads a new `Group` from the storage.
+ */
+type Phase = 'loading' | 'running' | 'ended';
+
 export class Group {
   readonly #parts: GroupParts;
-  readonly #reads: PatternReads;
   readonly #name: string;
-  readonly #deadLetterChannel: string;
   readonly #storage: GroupStorage;
-  #settings: GroupSettings;
   readonly #ledger: GroupLedger;
+  readonly #reader: LedgerReader;
+  readonly #writer: LedgerWriter<Call>;
   readonly #deepChannels: DeepChannels;
+  readonly #deadLetters: DeadLetterWriter;
   readonly #graceEndsAt: number;
   /** For how long this node could have run the group before the first call came. */
   readonly #unusedMs: number;
-  #lastPageAt = 0;
-  #hasBacklog = false;
-  /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
+  #settings: GroupSettings;
+  /** Calls that wait for messages or for the ledger to load. Invariant: an unanswered call is either here or in `#writer`. */
   #waiting: Call[] = [];
-  /** Calls whose answers wait for the next write, and for the write that is under way. */
-  #unsaved: Call[] = [];
-  #saving: Call[] | null = null;
-  #needsSave = false;
-  #savedStamp: number;
-  #storageVersion: string;
-  #currentRead: { readonly waits: boolean; readonly cancel: () => void } | null = null;
-  #readsBegun = 0;
-  /** The last read that either caught up with the newest messages, or found the group too far behind to catch up. */
-  #lastCatchUp = { readNumber: 0, beganAt: Number.NEGATIVE_INFINITY };
-  /** Since when messages that have had their last try have been waiting for a fresh read; null if none are. */
-  #exhaustedAt: number | null = null;
-  readonly #deadLettersInFlight = new Set<Task>();
-  #warnAt = 0;
+  #lastPageAt = 0;
   #usedAt: number;
   /** The cluster's time at the last `#readClock`. */
   #lastTime: number;
@@ -128,17 +121,26 @@ export class Group {
   ) {
     this.#parts = parts;
     this.#unusedMs = unusedMs;
-    this.#reads = reads;
     this.#name = name;
-    this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = saved.settings;
-    this.#ledger = new GroupLedger(saved.ledger, saved.settings, this.#deadLetterChannel);
+    this.#ledger = new GroupLedger(saved.ledger, saved.settings, deadLetterChannelOf(name));
+    this.#reader = new LedgerReader(reads, this.#ledger, {
+      onPage: (page) => this.#onPage(page),
+      onFailed: (error) => this.#onReadFailed(error),
+    });
+    this.#writer = new LedgerWriter(this.#ledger, saved.ledger.upTo.stamp, storage, {
+      answer: (call) => this.#answer(call),
+      onSaved: () => this.#schedule(),
+      onFailed: () => this.end(),
+    });
     this.#deepChannels = new DeepChannels(parts.patterns, this.#ledger, (result) =>
       result.ok ? this.#schedule() : this.#onReadFailed(result.error),
     );
-    this.#savedStamp = saved.ledger.upTo.stamp;
-    this.#storageVersion = storage.version;
+    this.#deadLetters = new DeadLetterWriter(parts, name, this.#ledger, () => {
+      this.#writer.markChanged();
+      this.#schedule();
+    });
     this.#usedAt = this.#now;
     this.#graceEndsAt = this.#now + GRACE.ms;
     this.#lastTime = this.#clusterTime;
@@ -152,13 +154,18 @@ export class Group {
     return Math.floor(this.#parts.clock.at(this.#now));
   }
 
+  get #phase(): Phase {
+    if (this.#hasEnded) return 'ended';
+    return this.#ledger.isLoaded ? 'running' : 'loading';
+  }
+
   /** False once another node may have run the group, or a write has failed. It must then be read from its storage again. */
   get isCurrent(): boolean {
-    return !this.#hasEnded && this.#storage.isOwned && this.#storage.version === this.#storageVersion;
+    return this.#phase !== 'ended' && this.#writer.isSoleWriter;
   }
 
   get isBusy(): boolean {
-    return this.#waiting.length > 0 || this.#saving !== null;
+    return this.#waiting.length > 0 || this.#writer.isWriting;
   }
 
   isIdleFor(ms: number): boolean {
@@ -169,7 +176,7 @@ export class Group {
     if (request.type === 'group-status') return this.#answerStatus(reply);
     this.#usedAt = this.#now;
     if (this.#renewsLostLease(request)) return this.#answer({ reply, request });
-    const { firstArrivedAt = this.#now, readsBefore = this.#readsBegun } = this.#earlierCallOf(request) ?? {};
+    const { firstArrivedAt = this.#now, readsBefore = this.#reader.readsBegun } = this.#earlierCallOf(request) ?? {};
     // a retry replaces the earlier request with the same receipt, whose sender no longer waits for it
     if (request.type === 'group-next') this.#takeWaiting(request.receipt);
     else if (request.isUndelivered) for (const call of this.#takeWaiting(request.receipt)) this.#answer(call);
@@ -181,7 +188,7 @@ export class Group {
   #earlierCallOf({ type, receipt }: Call['request']): Call | undefined {
     if (type !== 'group-next') return undefined;
     const isEarlier = ({ request }: Call): boolean => request.type === type && request.receipt === receipt;
-    return this.#waiting.find(isEarlier) ?? this.#unsaved.find(isEarlier) ?? this.#saving?.find(isEarlier);
+    return this.#waiting.find(isEarlier) ?? this.#writer.findCall(isEarlier);
   }
 
   /** Such a renewal must not wait for a read or a write, because a worker whose renewal times out continues its job. */
@@ -209,7 +216,7 @@ export class Group {
   onSettingsWritten(): void {
     this.#settings = this.#storage.read()!.settings;
     this.#ledger.applySettings(this.#settings, this.#readClock());
-    this.#storageVersion = this.#storage.version;
+    this.#writer.onSettingsWritten();
   }
 
   onTick(): void {
@@ -240,9 +247,8 @@ export class Group {
   end(error: ErrorBody = ASK_AGAIN): void {
     this.#hasEnded = true;
     this.#deepChannels.end();
-    this.#currentRead?.cancel();
-    for (const calls of [this.#waiting, this.#unsaved, this.#saving ?? []])
-      for (const { reply } of calls.splice(0)) reply.refuse(error);
+    this.#reader.cancel();
+    for (const { reply } of [...this.#waiting.splice(0), ...this.#writer.takeCalls()]) reply.refuse(error);
   }
 
   /** Does what is due at the end of this turn. */
@@ -254,10 +260,10 @@ export class Group {
   *#advance(): Work {
     this.#isScheduled = false;
     if (!this.isCurrent) return this.end();
-    if (this.#ledger.isLoaded) {
+    if (this.#phase === 'running') {
       this.#serveCalls();
-      this.#publishDeadLetters();
-      this.#save();
+      this.#deadLetters.publishDue(this.#reader);
+      this.#writer.save();
     }
     try {
       this.#readDeepChannels();
@@ -277,7 +283,7 @@ export class Group {
     for (const call of this.#waiting.splice(0)) {
       const { request } = call;
       if (request.type === 'group-ack') this.#settle({ ...call, request }, time);
-      else if (isInGrace || this.#isStaleAt(call.firstArrivedAt)) this.#waiting.push(call);
+      else if (isInGrace || this.#reader.isStaleAt(call.firstArrivedAt)) this.#waiting.push(call);
       else if (!this.#repeat({ ...call, request }, time)) workers.push({ ...call, request });
     }
     if (workers.length > 0) this.#handOut(workers, time);
@@ -286,15 +292,15 @@ export class Group {
   #settle(call: Call<PatternMessageOf<'group-ack'>>, time: number): void {
     const { request } = call;
     const lease = this.#ledger.leaseOf(request.receipt);
-    if (lease === undefined || (request.isUndelivered && lease.isRepeated)) return void this.#unsaved.push(call);
+    if (lease === undefined || (request.isUndelivered && lease.isRepeated)) return this.#writer.answerAfterSave(call);
     const count = lease.tasks.length;
     this.#ledger.settle(lease, request, time);
     lease.renew(time);
-    this.#needsSave ||= lease.needsSave;
+    if (lease.needsSave) this.#writer.markChanged();
     // a retried acknowledgement also leaves the tasks unchanged, but must wait because the original may not be committed yet
     const isOnlyRenewal = lease.tasks.length === count && request.done?.length === 0 && request.failed.length === 0;
     if (isOnlyRenewal && lease.isCommitted) this.#answer(call);
-    else this.#unsaved.push(call);
+    else this.#writer.answerAfterSave(call);
   }
 
   /** If the call is a retry of one that got a batch, gives it the same batch and returns true. */
@@ -303,7 +309,7 @@ export class Group {
     const lease = this.#ledger.leaseOf(receipt, worker?.id || undefined);
     if (lease === undefined) return false;
     if (worker?.id) lease.repeat(time);
-    this.#unsaved.push({ ...call, request: { ...call.request, receipt: lease.receipt } });
+    this.#writer.answerAfterSave({ ...call, request: { ...call.request, receipt: lease.receipt } });
     return true;
   }
 
@@ -311,14 +317,15 @@ export class Group {
     // leases expire only when a worker asks for messages, so until then a late renewal or acknowledgement still works
     this.#ledger.expireLeases(time);
     let gotLease = true;
-    const unsavedBefore = this.#unsaved.length;
+    let hasLeased = false;
     for (const [i, call] of workers.entries()) {
       // a call and its retry may both be in `workers`, and must get the same batch
-      if (this.#unsaved.length > unsavedBefore && this.#repeat(call, time)) continue;
+      if (hasLeased && this.#repeat(call, time)) continue;
       // once a worker has got nothing, the later ones need not try
       gotLease &&= this.#lease(call.request, workers.length - i, time);
+      hasLeased ||= gotLease;
       const isWaitOver = this.#now >= call.arrivedAt + call.request.waitMs && !this.#deepChannels.needsRefill;
-      if (gotLease) this.#unsaved.push(call);
+      if (gotLease) this.#writer.answerAfterSave(call);
       else if (isWaitOver && (this.#hasCaughtUpWith(call) || !this.#ledger.hasRoom)) this.#answer(call);
       else this.#waiting.push(call);
     }
@@ -331,14 +338,9 @@ export class Group {
     return this.#ledger.lease(terms, { messages: limit, channels: worker?.concurrency || limit, workers }, time);
   }
 
-  /** Whether the ledger may lack deletions. A full ledger cannot read on, so it never counts as stale. */
-  #isStaleAt(time: number): boolean {
-    return this.#ledger.hasRoom && time - this.#lastCatchUp.beganAt > STALE_MS;
-  }
-
   /** Whether the ledger has all messages that were published before the call. */
   #hasCaughtUpWith({ readsBefore }: Call): boolean {
-    return this.#lastCatchUp.readNumber > readsBefore;
+    return this.#reader.hasCaughtUpSince(readsBefore);
   }
 
   #answerStatus(reply: PatternReply): void {
@@ -367,25 +369,8 @@ export class Group {
     reply.send({ ...answer, items, leaseMs: lease.durationMs, batch });
   }
 
-  /** One write is under way at a time, and serves all calls that have come before it. */
-  #save(): void {
-    if (this.#saving !== null || (this.#unsaved.length === 0 && !this.#needsSave)) return;
-    const ledger = this.#ledger.toSaved();
-    this.#saving = this.#unsaved.splice(0);
-    this.#needsSave = false;
-    this.#savedStamp = ledger.upTo.stamp;
-    this.#storage.write({ ledger }, ({ ok }) => {
-      if (!ok) return this.end();
-      for (const lease of this.#ledger.leases) lease.onCommitted();
-      for (const call of this.#saving!) this.#answer(call);
-      this.#saving = null;
-      this.#schedule();
-    });
-    this.#storageVersion = this.#storage.version;
-  }
-
   #readDeepChannels(): void {
-    if (this.#hasEnded || !this.isBusy || !this.#ledger.isLoaded) return;
+    if (this.#phase !== 'running' || !this.isBusy) return;
     const { isLiteral, names } = this.#settings.choice;
     const hasOtherChannels = !isLiteral || names.length > 1;
     if (hasOtherChannels && !this.#ledger.hasRoom && this.#now - this.#lastPageAt > FULL_MS)
@@ -394,33 +379,18 @@ export class Group {
   }
 
   #read(): void {
-    const mustCatchUp = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
-    // a backlog is read ahead while the workers are busy with their batches
-    const isWanted = this.#exhaustedAt !== null || this.isBusy || this.#hasBacklog;
-    if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
-    const mustNotWait = mustCatchUp || this.#waiting.some((call) => !this.#hasCaughtUpWith(call));
-    const replacesRead = this.#currentRead?.waits && mustNotWait;
-    if (this.#currentRead !== null && !replacesRead) return;
-    this.#currentRead?.cancel();
-    const thisRead = { readNumber: ++this.#readsBegun, beganAt: this.#now };
-    const after = formatPlace(this.#ledger.readUpTo);
-    const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
+    const { awaitsRead } = this.#deadLetters;
+    const isWanted = awaitsRead || this.isBusy || this.#reader.isBehind;
+    if (this.#phase === 'ended' || !isWanted) return;
+    const mustCatchUp =
+      this.#phase === 'loading' || awaitsRead || this.#waiting.some((call) => !this.#hasCaughtUpWith(call));
     const choice = withRetryChannel(this.#name, this.#settings.choice);
-    const query = { choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
-    const cancel = this.#reads.read({ ...query, rereadUpTo: this.#ledger.handedOutUpTo }, (result) => {
-      this.#currentRead = null;
-      this.#hasBacklog = result.ok && result.value.hasMore;
-      if (!result.ok) return this.#onReadFailed(result.error);
-      this.#onPage(result.value);
-      const isFarBehind = !this.#ledger.hasRoom || (this.#ledger.isLoaded && this.#ledger.deferred.size > 0);
-      if (!result.value.hasMore || isFarBehind) this.#lastCatchUp = thisRead;
-    });
-    this.#currentRead = { waits: !mustNotWait, cancel };
+    this.#reader.read(mustCatchUp ? 'catching-up' : 'following', choice, this.#now);
   }
 
   /** The ledger stays, so that workers can renew and acknowledge what they have. */
   #onReadFailed(error: ErrorBody): void {
-    if (!this.#ledger.isLoaded) return this.end(error);
+    if (this.#phase === 'loading') return this.end(error);
     for (const call of this.#waiting.splice(0)) {
       if (call.request.type === 'group-next') call.reply.refuse(error);
       else this.#waiting.push(call);
@@ -429,20 +399,21 @@ export class Group {
 
   #onPage({ items, position }: PatternPage): void {
     const end = parsePlace(position);
-    const wasLoaded = this.#ledger.isLoaded;
+    const phaseBefore = this.#phase;
     this.#ledger.add(items, end);
     this.#deepChannels.onItems(items);
     this.#lastPageAt = this.#now;
-    if (!wasLoaded && this.#ledger.isLoaded) {
+    if (phaseBefore === 'loading' && this.#phase === 'running') {
       this.#restartLeases();
       // the backoff may have been lowered, or the clock set back, since the ledger was saved
       this.#ledger.applySettings(this.#settings, this.#readClock());
     }
-    const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
+    const { savedStamp } = this.#writer;
+    const hasMoved = items.length > 0 || end.stamp - savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
     // Save the position once it is past late entries that only one process knows of. The group's next owner starts at
     // the saved position, and might otherwise get a gap for entries that were not in the group's channels.
-    const hasPassedLate = this.#parts.patterns.late.hasPrivateBetween(this.#savedStamp, end.stamp);
-    if ((hasMoved || hasPassedLate) && this.#ledger.isEmpty) this.#needsSave = true;
+    const hasPassedLate = this.#parts.patterns.late.hasPrivateBetween(savedStamp, end.stamp);
+    if ((hasMoved || hasPassedLate) && this.#ledger.isEmpty) this.#writer.markChanged();
     this.#schedule();
   }
 
@@ -450,43 +421,5 @@ export class Group {
   #restartLeases(): void {
     const passedMs = this.#parts.patterns.rollbacks.mayHaveLostWritesWithin(GRACE.afterLossMs) ? this.#unusedMs : 0;
     for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock() - Math.floor(passedMs));
-  }
-
-  #publishDeadLetters(): void {
-    const { exhausted } = this.#ledger;
-    this.#exhaustedAt ??= this.#now;
-    if (exhausted.length > 0 && this.#isStaleAt(this.#exhaustedAt)) return;
-    this.#exhaustedAt = null;
-    for (const task of exhausted) this.#publishDeadLetter(task);
-  }
-
-  #publishDeadLetter(task: Task): void {
-    if (this.#deadLettersInFlight.has(task)) return;
-    this.#deadLettersInFlight.add(task);
-    const { stamp, rank } = task.item;
-    const data = deadLetterDataOf(task.item);
-    const message = { channel: this.#deadLetterChannel, user: '', publisher: '', seq: 0, data };
-    const done = ({ ok }: { readonly ok: boolean }): void => {
-      this.#deadLettersInFlight.delete(task);
-      if (!ok) return;
-      this.#ledger.onDeadLetter(task);
-      this.#warnOfDeadLetters();
-      this.#needsSave = true;
-      this.#schedule();
-    };
-    // the id is the same for each attempt, so that a repeated dead letter is recognised as a duplicate
-    const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };
-    this.#parts.publishRouter.publish(request, this.#now);
-  }
-
-  /** Warns when dead letters are written, because by the time retention drops them it is too late to save them. */
-  #warnOfDeadLetters(): void {
-    if (this.#now < this.#warnAt) return;
-    this.#warnAt = this.#now + WARNING_INTERVAL_MS;
-    const { messages, bytes, ageMs } = this.#parts.channels.store.limits.knownOf(this.#deadLetterChannel);
-    const limits = `${messages} messages, ${bytes} bytes or ${ageMs / 1_000} s`;
-    this.#parts.ports.warn?.(
-      `failed jobs are being moved to ${this.#deadLetterChannel}, which keeps up to ${limits}; to run them again, use \`halod groups retry ${this.#name}\``,
-    );
   }
 }
