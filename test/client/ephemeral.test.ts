@@ -53,6 +53,8 @@ test('app servers can publish with `keep: false` over HTTP, with the publisher, 
   const app = publisher(node!.url);
   t.teardown(() => app.close());
   const { position } = await app.publish('room', 0);
+  // an ephemeral message may overtake a stored one
+  await reader.waitFor('message');
   t.is((await app.publish('room', 1, { keep: false })).copies, 0);
   t.like(await reader.waitFor('message', 2), { data: 1, keep: false, position });
   const { body } = await post(node!, '/v1/publish', { channel: 'room', data: 2, keep: false, id: 'mine' });
