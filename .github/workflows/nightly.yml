@@ -48,7 +48,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
-      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends faketime iproute2
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2
       - run: npm ci
       - run: npm run torture -- --scenario judge --minutes 20
       - name: Keep the report and the histories

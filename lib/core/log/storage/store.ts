@@ -41,7 +41,7 @@ import { WaitingWork } from './work/waiting-work.js';
 /** Heap bytes of a deletion, including its share of lists and maps. */
 export const DELETION_BYTES = 150;
 /** The heap bytes per object that `totalBytes` includes, but that do not count towards `--history-memory`. */
-export const BYTES_ON_TOP = { slot: 450, log: 450, channel: 200, producer: 110 } as const;
+const BYTES_ON_TOP = { slot: 450, log: 450, channel: 200, producer: 110 } as const;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
