@@ -9,6 +9,7 @@ const GUIDES = {
   'halod/react': '[React](../../components.md#react)',
   'halod/vue': '[Vue](../../components.md#vue)',
   'halod/svelte': '[Svelte](../../components.md#svelte)',
+  'halod/token': '[tokens](../../access.md#tokens)',
 };
 /** Facts that other pages generate from the code. */
 const SEE_ALSO = {
