@@ -25,6 +25,11 @@ test('the unit allows netlink, which Node needs to list the addresses of the mac
   t.regex(valuesOf('RestrictAddressFamilies').join(' '), /\bAF_NETLINK\b/);
 });
 
+test('the unit restarts a node that a reload has ended before it could handle SIGHUP', (t) => {
+  // `on-failure` excludes this signal
+  t.deepEqual(valuesOf('RestartForceExitStatus'), ['SIGHUP']);
+});
+
 testOnUnix('the commands of the unit start a node with the secrets in /etc/halod, and reload them', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(folder, { recursive: true, force: true }));
