@@ -8,8 +8,8 @@ type Thrown = Readonly<Record<string, unknown>> | null | undefined;
  */
 const OUTAGE_CODES: readonly RegExp[] = [
   /^E(?:CONN(?:REFUSED|RESET|ABORTED)|(?:HOST|NET)(?:UNREACH|DOWN)|TIMEDOUT|PIPE|NOTFOUND|AI_AGAIN)$/,
-  // fetch
-  /^UND_ERR_(?:SOCKET|\w+_TIMEOUT)$/,
+  // fetch, and the key sets of jose
+  /^(?:UND_ERR_(?:SOCKET|\w+_TIMEOUT)|ERR_JWKS_TIMEOUT)$/,
   // PostgreSQL: the connection, its resources, and a shutdown
   /^(?:08|53|57)[\dP]\d\d$/,
   // postgres.js, mysql2 and SQLite
@@ -23,7 +23,7 @@ const OUTAGE_NAMES: readonly RegExp[] = [
   /^Mongo(?!ose)\w*Error$/,
   /^(?:MongooseServerSelection|PrismaClientInitialization|SequelizeConnection\w*|KnexTimeout)Error$/,
   // the clients of Redis
-  /^(?:Reply|Simple|MaxRetriesPerRequest|Client(?:Offline|Closed)|SocketClosedUnexpectedly|(?:Connection|Socket)Timeout)Error$/,
+  /^(?:Reply|Simple|Upstash|MaxRetriesPerRequest|Client(?:Offline|Closed)|SocketClosedUnexpectedly|(?:Connection|Socket)Timeout)Error$/,
   // `AbortSignal.timeout`
   /^TimeoutError$/,
 ];
@@ -34,6 +34,8 @@ const OUTAGE_MESSAGES: readonly RegExp[] = [
   // Redis and its clients
   /^(?:LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|MISCONF) /,
   /^(?:Connection is closed\.|Command timed out|Stream isn't writeable|Socket closed unexpectedly|The client is offline)/,
+  // Clerk and Neon keep only the message of a failed fetch, and Neon and jose report a status only as text
+  /(?:^|: )fetch failed$|^Server error \(HTTP status (?:408|429|5)|^Expected 200 OK from the JSON Web Key Set/,
 ];
 /** ORMs wrap the error of their driver, and login libraries wrap that again. */
 const CAUSES_MAX = 5;
@@ -46,10 +48,22 @@ export function asksForRetry(error: unknown): boolean {
 
 /** Whether a service that the app needs has failed. The app's own `retry` decides, and otherwise an HTTP status does. */
 export function isOutage(error: unknown): boolean {
-  const { retry, status, statusCode } = (error as Thrown) ?? {};
+  const { retry, response } = (error as Thrown) ?? {};
   if (typeof retry === 'boolean') return retry;
-  const httpStatus = [statusCode, status].find((each) => typeof each === 'number');
-  return httpStatus === undefined ? isOfService(error) : httpStatus >= 500;
+  const status = statusOf(error);
+  if (status !== undefined) return isTemporary(status);
+  // ky and got leave the status in the response
+  return isTemporary(statusOf(response)) || isOfService(error);
+}
+
+/** 0 stands for no answer. A storm of reconnecting clients may well cause 429. */
+function isTemporary(status: number | undefined): boolean {
+  return status !== undefined && (status >= 500 || [0, 408, 429].includes(status));
+}
+
+function statusOf(errorOrResponse: unknown): number | undefined {
+  const { status, statusCode } = (errorOrResponse as Thrown) ?? {};
+  return [statusCode, status].find((each) => typeof each === 'number');
 }
 
 function isOfService(error: unknown, depth = 0): boolean {

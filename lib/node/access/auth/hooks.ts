@@ -27,8 +27,8 @@ export type PreparedRequest = IncomingMessage & { readonly session?: any; readon
 
 /**
  * Identifies a client by its HTTP request or WebSocket upgrade. Return `null` for an anonymous client, and throw to
- * refuse the client. The client tries again if the error has `retry: true`, or reports an outage: it has a status of 500
- * or more, or is an error of the network or of a database.
+ * refuse the client. The client tries again if the error has `retry: true`, or reports an outage: it has the status 408,
+ * 429, or 500 and above, or is an error of the network or of a database.
  */
 export type Authenticate = (
   request: PreparedRequest,

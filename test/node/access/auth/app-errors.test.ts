@@ -1,7 +1,9 @@
 /** Which errors of `authenticate` are outages, after which a client tries again, and which are refusals. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { inspect } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
+import { createRemoteJWKSet } from 'jose';
 import pg from 'pg';
 import { createClient } from 'redis';
 import { isOutage } from '../../../../lib/node/access/auth/app-errors.js';
@@ -62,6 +64,25 @@ test('a status of 500 or more, and the codes of a database that is going away, a
     t.true(isOutage(error), JSON.stringify(error));
 });
 
+test('a login service that is unreachable or limits its rate is an outage', (t) => {
+  for (const error of [
+    ...[0, 408, 429].map((status) => errorWith({ status })),
+    errorWith({ response: new Response(null, { status: 503 }) }),
+    errorWith({ response: { statusCode: 429 } }),
+    errorWith({ response: { statusCode: 200 }, code: 'ECONNRESET' }),
+    errorWith({ errors: [{ code: 'unexpected_error', message: 'fetch failed' }] }),
+    errorWith({ name: 'UpstashError' }),
+    new Error('Error connecting to database: TypeError: fetch failed'),
+    new Error('Server error (HTTP status 503): later'),
+  ])
+    t.true(isOutage(error), inspect(error));
+});
+
+test('jose reports an outage if its key set is unavailable', async (t) => {
+  const port = await brokenServer(t, (socket) => socket.once('data', () => socket.end('HTTP/1.1 503 Later\r\n\r\n')));
+  t.true(isOutage(await errorOf(createRemoteJWKSet(new URL(`http://127.0.0.1:${port}`)).reload())));
+});
+
 test('what an app throws on purpose is a refusal, and so is a bug', (t) => {
   const cause = errorWith({ code: 'ECONNREFUSED' });
   const circular: Error = errorWith({});
@@ -74,6 +95,8 @@ test('what an app throws on purpose is a refusal, and so is a bug', (t) => {
     errorWith({ code: '40001' }),
     errorWith({ severity: 'ERROR', routine: 'string_to_uuid', code: '22P02' }),
     errorWith({ statusCode: 401, cause }),
+    errorWith({ response: { status: 401 } }),
+    errorWith({ retry: false, status: 429 }),
     errorWith({ retry: false, status: 500, cause }),
     new Response(null, { status: 403 }),
     circular,
