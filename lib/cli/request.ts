@@ -138,15 +138,17 @@ export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {
 }
 
 function unreachableError(url: string, error: unknown): CommandError {
-  return new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, { retry: true });
+  return new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error, url)}`, { retry: true });
 }
 
 /** `fetch` only says "fetch failed". The reason is in `cause`, which has one error for each address of the host. */
-function reasonOf(error: unknown): string {
+function reasonOf(error: unknown, url: string): string {
   if (!(error instanceof Error)) return String(error);
   if (!(error.cause instanceof Error)) return error.message;
   const { code = '', message, errors } = error.cause as NodeJS.ErrnoException & Partial<AggregateError>;
   if (/SELF_SIGNED|UNABLE_TO_(?:VERIFY_LEAF|GET_ISSUER)/.test(code))
     return `${message}; name the authority that signed it with --tls-ca`;
+  const wasDropped = code === 'UND_ERR_SOCKET' || code === 'ECONNRESET';
+  if (wasDropped && url.startsWith('http:')) return `${message}; if the node serves TLS, use https`;
   return errors?.[0] instanceof Error ? errors[0].message : message || code || error.message;
 }

@@ -57,12 +57,14 @@ testWithOpenssl(
     const trusting = ['--tls-ca', authority.file];
     const key = ['--api-key', 'some-long-key'];
     await node.publish('a', 'hello');
-    const [untrusted, keyless, done, read] = await Promise.all([
+    const [plain, untrusted, keyless, done, read] = await Promise.all([
+      run(['status', '--node', node.url.replace('https', 'http')]),
       run(revoke),
       run([...revoke, ...trusting]),
       run([...revoke, ...trusting, ...key]),
       run(['subscribe', 'a', '--last', '1', '--count', '1', '--node', node.url, ...trusting, ...key]),
     ]);
+    t.regex(plain.stderr, /use https/);
     t.regex(untrusted.stderr, /--tls-ca/);
     t.regex(keyless.stderr, /API key .*missing; give it with --api-key/);
     t.regex(done.stdout, /until 2025-12-25T12:00:00.000Z are revoked/);
