@@ -33,6 +33,16 @@ test('nothing is exported by default, and only the main entry points of the pack
   t.deepEqual(wrong, []);
 });
 
+test('lib recognizes promises with isPromise, because an app may replace the global class', async (t) => {
+  const wrong = (await everySource()).filter(
+    ({ file, text }) => file.startsWith('lib/') && /instanceof Promise\b/.test(text),
+  );
+  t.deepEqual(
+    wrong.map(({ file }) => file),
+    [],
+  );
+});
+
 test('no file has a generic name such as utils', async (t) => {
   const vague = (await everySource())
     .map(({ file }) => file)

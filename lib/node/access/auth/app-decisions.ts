@@ -4,6 +4,7 @@
  */
 
 import { HalodError, withSubcode } from '../../../base/errors.js';
+import { isPromise } from '../../../base/is-promise.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
 import { textOfThrown } from '../../../base/thrown.js';
@@ -112,7 +113,7 @@ export class AppDecisions implements Decisions {
 /** @throws HalodError `timeout` */
 export async function withTimeout<T>(answer: T | Promise<T>): Promise<T> {
   // database libraries return objects with `then` that are not instances of Promise
-  if (typeof (answer as Promise<T> | undefined)?.then !== 'function') return answer;
+  if (!isPromise(answer)) return answer;
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<never>((_, reject) => {
     const giveUp = (): void =>

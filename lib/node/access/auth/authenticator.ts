@@ -7,6 +7,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { HalodError, withSubcode } from '../../../base/errors.js';
+import { isPromise } from '../../../base/is-promise.js';
 import { usesTokens } from '../../../config/complete.js';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Permissions } from '../../../core/clients/access/permissions.js';
@@ -153,7 +154,7 @@ export class Authenticator {
     };
     try {
       const identified = this.#identify(credentials, request);
-      return identified instanceof Promise ? identified.then(admit).catch(refuse) : admit(identified);
+      return isPromise(identified) ? identified.then(admit).catch(refuse) : admit(identified);
     } catch (error) {
       return refuse(error);
     }

@@ -6,6 +6,7 @@
 
 import { plainError } from '../../../base/error-meanings.js';
 import { CLOSE, HalodError } from '../../../base/errors.js';
+import { isPromise } from '../../../base/is-promise.js';
 import { LIMITS } from '../../../base/limits.js';
 import { withAddedAge } from '../../../core/clients/session/publish-batch.js';
 import type { ClientMessage, ClientMessageOf } from '../../../wire/messages.js';
@@ -206,7 +207,7 @@ export abstract class ClientPipeline<Command, Context extends PipelineContext>
     this.context.boundary.guard(() => {
       const access = this.context.choices.isEnabled ? this.#withChoice(check(), chosenSince) : check();
       // until its token is checked, a client may send only small frames, so the next one must stay unread
-      if (access instanceof Promise) this.waitFor(access, proceed, refuse, !this.context.authenticator.requiresTokens);
+      if (isPromise(access)) this.waitFor(access, proceed, refuse, !this.context.authenticator.requiresTokens);
       else proceed(access);
     }, refuse)();
   }

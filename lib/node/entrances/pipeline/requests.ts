@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { plainError } from '../../../base/error-meanings.js';
+import { isPromise } from '../../../base/is-promise.js';
 import { type BatchPorts, publishInSteps, withAddedAge } from '../../../core/clients/session/publish-batch.js';
 import { MESSAGE_OVERHEAD_BYTES } from '../../../core/delivery/routing/publish-windows.js';
 import type { Random } from '../../../core/runtime/random.js';
@@ -53,7 +54,7 @@ export async function admitRequest(
   if (!hasApiKey) await quotas.waitForTurn(request);
   const addressQuotas = hasApiKey ? [] : quotas.chargeAddress(request, bytes);
   let access = authenticator.authenticate(credentials, request);
-  if (access instanceof Promise) {
+  if (isPromise(access)) {
     access = await access;
     // tokens are checked in other threads, so hundreds of requests may continue here in the same turn
     await quotas.waitForTurn(request);

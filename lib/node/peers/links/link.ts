@@ -2,11 +2,13 @@
  * One WebSocket to another node: first the handshake, then frames in both directions. peer-links.ts decides which of two
  * links to the same node stays, and reports links to the core.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { RawData, WebSocket } from 'ws';
 import { escapeControls } from '../../../base/control-characters.js';
 import { CLOSE } from '../../../base/errors.js';
+import { isPromise } from '../../../base/is-promise.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import {
@@ -331,7 +333,7 @@ export class PeerLink {
       else if (this.#end === null) proceed();
     };
     const verdict = this.#owner.onIdentified(this, peer);
-    if (verdict instanceof Promise) void verdict.then(decide);
+    if (isPromise(verdict)) void verdict.then(decide);
     else decide(verdict);
   }
 

@@ -1,6 +1,7 @@
 /** Handles the commands and the session output that concern the subscriptions of one Centrifugo client. */
 
 import { HalodError } from '../../../../base/errors.js';
+import { isPromise } from '../../../../base/is-promise.js';
 import { LIMITS } from '../../../../base/limits.js';
 import type { NodeOptions } from '../../../../config/options.js';
 import type { Session } from '../../../../core/clients/session/session.js';
@@ -199,7 +200,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
     };
     boundary.guard(() => {
       const after = startOf(host.context, channel, request);
-      if (after instanceof Promise) host.waitFor(after, open, refuse);
+      if (isPromise(after)) host.waitFor(after, open, refuse);
       else open(after);
     }, refuse)();
   }

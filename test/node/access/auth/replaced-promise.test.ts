@@ -1,0 +1,22 @@
+/** zone.js replaces the global `Promise` when Angular renders its first page. This file does so too, and runs in a worker of its own. */
+import test from 'ava';
+import { connect } from '../../../../lib/client/index.js';
+import { call, startCluster } from '../../running.js';
+
+globalThis.Promise = class<T> extends Promise<T> {};
+
+test('nodes form a cluster and tell users from visitors although the global Promise is replaced', async (t) => {
+  const [node] = await startCluster(t, 2, {
+    slots: 16,
+    anonymous: false,
+    authenticate: async ({ headers }) => (headers.cookie ? { user: headers.cookie } : null),
+  });
+  const headers = { cookie: 'alice' };
+  const client = connect(node!.url, { headers });
+  t.teardown(() => client.close());
+  await client.ready();
+
+  t.is(client.user, 'alice');
+  t.is((await call(node!, '/v1/history/room', { headers })).status, 200);
+  t.is((await call(node!, '/v1/history/room')).status, 401);
+});
