@@ -2,6 +2,7 @@
  * What follows from the writes to one channel. A write takes its place in the channel's order at some moment between its call and
  * its answer, so of many facts the model knows only that they surely hold, or that they may.
  */
+import { type Conditions, firstExcuse, type LossExcuse } from './excuses.js';
 import { type ChannelLimits, NEVER, type ReaderRecord, type Write } from './history.js';
 import type { Timeline } from './timeline.js';
 
@@ -46,6 +47,7 @@ export class ChannelModel {
   readonly all: readonly Write[];
   /** Those that may be stored. */
   readonly writes: readonly Write[];
+  readonly acknowledged: readonly Write[];
   /** Those that were acknowledged, and cannot have been taken for the repeat of another. */
   readonly stored: readonly Write[];
   readonly readings: readonly ReaderRecord[];
@@ -72,7 +74,8 @@ export class ChannelModel {
       this.#placedBy.set(write, at + (timeline.isDivided(write.calledAt, at + SKEW_MS) ? SKEW_MS : 0));
     }
     this.writes = all.filter((write) => this.mayBeStored(write));
-    this.stored = this.writes.filter((write) => write.outcome === 'stored' && !this.#mayBeRepeat(write));
+    this.acknowledged = all.filter(({ outcome }) => outcome === 'stored');
+    this.stored = this.acknowledged.filter((write) => !this.#mayBeRepeat(write));
     const disputable = this.writes.filter(
       (write) =>
         (write.key ?? write.target) !== undefined &&
@@ -216,14 +219,17 @@ export class ChannelModel {
 
   /** From this set until the time `to`, its key surely has a value: this one or a later one. `from`: when that is first looked at. */
   keepsValue(set: Write, from: number, to: number): boolean {
+    return firstExcuse(this.excusesOfKey(set, from, to)) === undefined;
+  }
+
+  /** Why the key of this set may have no value between these times. */
+  excusesOfKey(set: Write, from: number, to: number): Conditions<LossExcuse> {
     const values = [set, ...this.mayFollow(set, to).filter(({ key }) => key === set.key)];
-    return values.every(
-      (value) =>
-        value.kind === 'set' &&
-        !this.mayBeDeleted(value, to) &&
-        !this.#mayExpire({ ...value, isBound: false }, to) &&
-        (!value.isBound || this.#isHeld(value, from, to)),
-    );
+    return {
+      deleted: () => values.some((value) => value.kind !== 'set' || this.mayBeDeleted(value, to)),
+      'key-age': () => values.some((value) => this.#mayExpire({ ...value, isBound: false }, to)),
+      'holder-away': () => values.some((value) => value.isBound && !this.#isHeld(value, from, to)),
+    };
   }
 
   /**

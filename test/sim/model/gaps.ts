@@ -1,10 +1,10 @@
 /** The rules about gaps: a reader gets one only if it may have missed something, and always if the cluster has gone back in time. */
 import { CHANNEL_KEPT_MS, type ChannelModel } from './channel-model.js';
+import type { Conditions, Excused, GapExcuse } from './excuses.js';
 import {
   describeReading,
   describeWrite,
   type GapEvent,
-  NEVER,
   type ReaderRecord,
   type Rollback,
   type Write,
@@ -16,7 +16,7 @@ import type { GroupWork } from './work.js';
 /** A reader that has begun or resumed is up to date after this time. */
 const CONNECT_MS = 1_000;
 /** docs/design/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
-const LATE_WORK_MS = 60_000;
+export const LATE_WORK_MS = 60_000;
 /** docs/design/faults.md: a channel may be quiet for this long without a gap for its subscribers. */
 const QUIET_KEPT_MS = 7 * CHANNEL_KEPT_MS;
 
@@ -26,6 +26,7 @@ interface Facts {
   readonly damagedAt: readonly number[];
   readonly timeline: Timeline;
   readonly work: GroupWork;
+  readonly excused: Excused;
   /** All writes together may fill the memory of a node. */
   readonly mayEvict: boolean;
 }
@@ -38,16 +39,18 @@ export class GapRules {
   }
 
   *ofReading(channel: ChannelModel, reading: ReaderRecord): Generator<Violation> {
-    const { rollbacks, timeline } = this.#facts;
+    const { rollbacks, timeline, excused } = this.#facts;
     const gaps = reading.events.filter((event) => event.type === 'gap');
-    const withCause = gaps.filter((gap) => this.#hasCause(channel, reading, gap));
     for (const gap of gaps) {
-      if (withCause.includes(gap)) continue;
+      // such a gap tells a group that jobs are gone, which not even overlapping faults excuse
+      const reportsLostWork = reading.by === 'group' && (!gap.isOfAll || isCreatedAgain(gap));
+      const since = this.#wasCurrentAt(reading, gap.at);
+      const isExcused = excused.acceptsGap({
+        ...this.#causesOf(channel, reading, gap, since),
+        'gap-for-overlapping-faults': () => !reportsLostWork && !timeline.isPrecise(since, gap.at),
+      });
       const what = `${describeReading(reading)} got the gap ${gap.reason}${gap.isOfAll ? ' for all channels' : ''}`;
-      if (reading.by === 'group' && this.#losesWork(channel, reading, gap, withCause))
-        yield { rule: 'work-is-kept', time: gap.at, what };
-      else if (timeline.isPrecise(this.#wasCurrentAt(reading, gap.at), gap.at))
-        yield { rule: 'gap-has-cause', time: gap.at, what };
+      if (!isExcused) yield { rule: reportsLostWork ? 'work-is-kept' : 'gap-has-cause', time: gap.at, what };
     }
     for (const { to, lostFrom, at } of rollbacks) {
       // the position of a group goes back with the journals, so it proves nothing
@@ -60,56 +63,73 @@ export class GapRules {
     }
   }
 
-  /** Overlapping faults may give a group a needless gap for all channels, but no job may go missing behind it. */
-  #losesWork(channel: ChannelModel, group: ReaderRecord, gap: GapEvent, withCause: readonly GapEvent[]): boolean {
-    if (!gap.isOfAll || isCreatedAgain(gap)) return true;
-    const got = textsOf(group.events);
-    const dueFrom = Math.max(group.subscribedAt, ...withCause.map(({ at }) => at));
-    const isDue = ({ kind, calledAt, returnedAt }: Write): boolean =>
-      kind === 'publish' &&
-      calledAt > dueFrom &&
-      calledAt <= gap.at &&
-      group.endedAt >= this.#facts.timeline.afterCalm(returnedAt, SOON_MS);
-    return channel.stored.some((job) => isDue(job) && !got.has(job.text) && !channel.mayBeDeleted(job, NEVER));
+  /** A full node may have evicted messages that the reader had not got. */
+  mayFollowEviction(reading: ReaderRecord, { at }: GapEvent): boolean {
+    const { mayEvict, work } = this.#facts;
+    if (reading.by !== 'group') return mayEvict;
+    return mayEvict && !reading.refuses && work.mayBeFull(this.#wasCurrentAt(reading, at), at);
   }
 
-  #hasCause(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent): boolean {
-    const { channels, rollbacks, timeline, work, mayEvict } = this.#facts;
-    const since = this.#wasCurrentAt(reading, gap.at);
-    const isGroup = reading.by === 'group';
-    if (isGroup && isCreatedAgain(gap))
-      return rollbacks.some((back) => back.at >= since && back.at <= gap.at && mayLoseGroup(back, reading));
-    if (mayEvict && (!isGroup || (!reading.refuses && work.mayBeFull(since, gap.at)))) return true;
-    const losses = [...rollbacks.map(({ at }) => at), ...this.#facts.damagedAt];
-    if (losses.some((at) => at <= gap.at && (at >= since || isFirstLossSince(at, reading, gap)))) return true;
-    if (timeline.wentOnDivided(since, gap.at)) return true;
+  /** `since`: when the reader was last known to be up to date. */
+  #causesOf(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent, since: number): Conditions<GapExcuse> {
+    const { channels, rollbacks, damagedAt, timeline } = this.#facts;
+    if (reading.by === 'group' && isCreatedAgain(gap))
+      return {
+        'gap-for-lost-group': () =>
+          rollbacks.some((back) => back.at >= since && back.at <= gap.at && mayLoseGroup(back, reading)),
+      };
+    const isNews = (lossAt: number): boolean =>
+      lossAt <= gap.at && (lossAt >= since || isFirstLossSince(lossAt, reading, gap));
     const isRemembered = reading.by === undefined && timeline.isQuietWithin(QUIET_KEPT_MS, since, gap.at);
-    if (!isRemembered && timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
-    if (this.#isAboutLostHolders(reading, gap)) return true;
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
     const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
-    if (gap.isOfAll && timeline.hasKilledInDeploy('acks', since, gap.at)) return true;
-    if (gap.isOfAll) return channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w)));
-    const got = textsOf(reading.events.slice(0, reading.events.indexOf(gap)));
+    const ofEveryGap: Conditions<GapExcuse> = {
+      'gap-for-full-memory': () => this.mayFollowEviction(reading, gap),
+      'gap-for-rollback': () => rollbacks.some(({ at }) => isNews(at)),
+      'gap-for-damage': () => damagedAt.some(isNews),
+      'gap-for-absent-holders': () => this.#isAboutLostHolders(reading, gap),
+      'gap-for-partition': () => timeline.wentOnDivided(since, gap.at),
+      'gap-for-long-outage': () => !isRemembered && timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at),
+    };
+    if (gap.isOfAll)
+      return {
+        ...ofEveryGap,
+        'gap-for-kill-in-deploy': () => timeline.hasKilledInDeploy('acks', since, gap.at),
+        'gap-for-stray-write': () => channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w))),
+      };
+    const recent = channel.writes.filter((write) => isRecent(channel, write));
     if (gap.reason === 'reset')
-      return channel.writes.some((w) => (w.kind === 'clear' || w.kind === 'delete') && isRecent(channel, w));
+      return {
+        ...ofEveryGap,
+        'gap-for-deletion': () => recent.some(({ kind }) => kind === 'clear' || kind === 'delete'),
+      };
+    const missed = this.#mayHaveMissed(channel, reading, gap, recent);
     const isKeptForGroup = ({ calledAt, returnedAt }: Write): boolean =>
-      isGroup && calledAt > reading.subscribedAt && !timeline.hasOutageOf(LATE_WORK_MS, calledAt, returnedAt);
+      reading.by === 'group' &&
+      calledAt > reading.subscribedAt &&
+      !timeline.hasOutageOf(LATE_WORK_MS, calledAt, returnedAt);
+    return {
+      ...ofEveryGap,
+      'gap-for-stray-write': () => missed.some(isStray),
+      'gap-for-deletion': () => missed.some((write) => channel.mayBeCleared(write, gap.at)),
+      'gap-for-retention': () => missed.some((write) => !isKeptForGroup(write) && !channel.isRetained(write, gap.at)),
+    };
+  }
+
+  /** The writes of which the reader may have missed an entry before the gap. */
+  #mayHaveMissed(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent, recent: readonly Write[]): Write[] {
+    const { timeline } = this.#facts;
+    const got = textsOf(reading.events.slice(0, reading.events.indexOf(gap)));
     // a reader that keeps up gets even the messages that are not kept
     const keepsUpWith = ({ calledAt }: Write): boolean =>
       calledAt > reading.subscribedAt + CONNECT_MS &&
       timeline.spares(reading.channel, calledAt - SOON_MS, gap.at) &&
       !reading.movedAt?.some((at) => at <= gap.at && at + CONNECT_MS >= calledAt) &&
       !reading.pauses?.some(({ from, to }) => from <= gap.at && to + CONNECT_MS >= calledAt);
-    return channel.writes.some((write) => {
-      const mayBeMissed = isRecent(channel, write) && (!got.has(write.text) || channel.mayBeStoredTwice(write));
-      if (!(mayBeMissed || channel.mayBeRewritten(write, gap.at)) || keepsUpWith(write)) return false;
-      return (
-        isStray(write) ||
-        (!isKeptForGroup(write) && !channel.isRetained(write, gap.at)) ||
-        channel.mayBeCleared(write, gap.at)
-      );
+    return channel.writes.filter((write) => {
+      const mayBeMissed = recent.includes(write) && (!got.has(write.text) || channel.mayBeStoredTwice(write));
+      return (mayBeMissed || channel.mayBeRewritten(write, gap.at)) && !keepsUpWith(write);
     });
   }
 
@@ -131,7 +151,7 @@ export class GapRules {
   }
 }
 
-function isCreatedAgain(event: ReaderRecord['events'][number]): boolean {
+export function isCreatedAgain(event: ReaderRecord['events'][number]): boolean {
   return event.type === 'gap' && event.reason === 'reset' && event.isOfAll === true;
 }
 

@@ -120,6 +120,11 @@ class Story {
     return this;
   }
 
+  killsInDeploy(at: number): this {
+    this.history.outages.push({ kind: 'unsettled', nodes: [], from: at * 1_000, to: at * 1_000 + 500, killed: 3 });
+    return this;
+  }
+
   returns(at: number): this {
     const times = { calledAt: at * 1_000, subscribedAt: at * 1_000, endedAt: NEVER };
     this.history.readings.push({ user: 'ann', channel: 'room', ...times, events: [] });
@@ -178,6 +183,7 @@ const whileDown = (nodes: string, ...got: string[]) =>
 const deleted = () => one().write(2, 'delete', 'd', { target: 'x' });
 const cleared = () => one().write(2, 'clear', 'c');
 const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
+const twins = () => one().write(1, 'publish', 'y', { id: 'x' });
 const bound = () => story().set(1, 'x', { isBound: true });
 const raced = () => story().set(1, 'x', { ifAbsent: true }).set(1, 'y', { ifAbsent: true });
 const removedInOutage = () =>
@@ -602,6 +608,24 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'work-is-kept',
     two().overlapsUntil(20).reader(100, 'gap of all', 'y').by('group'),
     two().overlapsUntil(20).reader(100, 'gap of all', 'x', 'y').by('group'),
+  ],
+  [
+    'a job is missing behind the gap of a deploy that has killed nodes',
+    'work-is-kept',
+    two().killsInDeploy(3).reader(100, 'gap of all', 'y').by('group'),
+    two().killsInDeploy(3).reader(100, 'gap of all', 'x', 'y').by('group'),
+  ],
+  [
+    'two concurrent messages with one id are both missing',
+    'nothing-lost',
+    twins().read(3, 'history'),
+    twins().read(3, 'history', 'y'),
+  ],
+  [
+    'a group gets neither of two concurrent jobs with one id',
+    'no-silent-hole',
+    twins().reader(100).by('group'),
+    twins().reader(100, 'x').by('group'),
   ],
   ['a node exceeds its memory', 'within-memory', story().holds(1, 2 * MEMORY_BYTES), story().holds(1, 1_000)],
   ['cleared keys keep their memory', 'memory-returns', large().holds(5_000, 300_000), large().holds(200, 300_000)],

@@ -1,14 +1,6 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import {
-  CHANNEL_KEPT_MS,
-  ChannelModel,
-  edits,
-  hasSameId,
-  LATE_MS,
-  messageIdOf,
-  RETURN_MS,
-  removalsFillAt,
-} from './channel-model.js';
+import { ChannelModel, edits, hasSameId, LATE_MS, messageIdOf, removalsFillAt } from './channel-model.js';
+import { Excused } from './excuses.js';
 import { GapRules } from './gaps.js';
 import {
   describeRead,
@@ -21,13 +13,12 @@ import {
   type UserHistory,
   type Write,
 } from './history.js';
+import { LossRules } from './losses.js';
 import { ProgressRules } from './progress.js';
-import { Timeline } from './timeline.js';
+import { ANSWER_MS, Timeline } from './timeline.js';
 import type { Rule, Violation } from './violation.js';
 import { GroupWork } from './work.js';
 
-/** A call has its answer, and readers have its message, within this time, unless the cluster is changing. */
-const ANSWER_MS = 8_000;
 /** Deleted text has left backups, the disk, and the memory, after a calm time of this length. */
 const BACKUP_MS = 2_000;
 const DISK_MS = 12 * 60_000;
@@ -35,9 +26,9 @@ const MEMORY_MS = 16 * 60_000;
 /** A node may exceed its memory by this much for a moment, and needs this much when it is empty. */
 const MEMORY_SLACK_BYTES = 64 * 1024;
 
-/** The violations, the earliest first. */
-export function judge(history: UserHistory, settings: Settings): Violation[] {
-  return new Judge(history, settings).violations.sort((a, b) => a.time - b.time);
+/** The violations, the earliest first. `excused` records what the model has accepted. */
+export function judge(history: UserHistory, settings: Settings, excused = new Excused()): Violation[] {
+  return new Judge(history, settings, excused).violations.sort((a, b) => a.time - b.time);
 }
 
 class Judge {
@@ -45,13 +36,14 @@ class Judge {
   readonly #settings: Settings;
   readonly #timeline: Timeline;
   readonly #work: GroupWork;
+  readonly #losses: LossRules;
   readonly #hasRefusingGroup: boolean;
   readonly #writes: ReadonlyMap<string, Write>;
   readonly #channels = new Map<string, ChannelModel>();
   /** The newest read of each channel's state. */
   readonly #states = new Map<ChannelModel, Read>();
 
-  constructor(history: UserHistory, settings: Settings) {
+  constructor(history: UserHistory, settings: Settings, excused: Excused) {
     const { writes: recorded, reads, readings, outages, rollbacks, memory } = history;
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
@@ -76,8 +68,10 @@ class Judge {
       damagedAt: history.damagedAt,
       timeline: this.#timeline,
       work: this.#work,
+      excused,
       mayEvict,
     });
+    this.#losses = new LossRules({ timeline: this.#timeline, gaps, excused, mayEvict });
     this.violations.push(...progress.ofWrites(), ...progress.ofUnreached(), ...this.#work.ofJobs());
     for (const channel of this.#channels.values()) {
       for (const write of channel.all) this.#checkAnswer(channel, write);
@@ -188,9 +182,10 @@ class Judge {
       this.#shown(text, read.channel!, describeRead(read), calledAt, returnedAt),
     );
     const channel = this.#channels.get(read.channel!);
-    if (channel === undefined || this.#timeline.isDivided(calledAt, returnedAt)) return;
-    const earlier = channel.stored.filter((write) => write.returnedAt < calledAt);
-    if (kind === 'state') return this.#checkState(channel, read, shown, earlier, report);
+    if (channel === undefined) return;
+    this.violations.push(...this.#losses.ofRead(channel, read, shown));
+    if (this.#timeline.isDivided(calledAt, returnedAt)) return;
+    if (kind === 'state') return this.#checkState(channel, read, shown, report);
     const messages = shown.filter((write) => write.kind === 'publish');
     for (const [i, write] of messages.entries()) {
       // docs/design/faults.md: a group keeps a message beyond its age, but after a split not always its id
@@ -207,17 +202,12 @@ class Judge {
       const edit = write.key === undefined ? channel.replacementOf(write, calledAt) : undefined;
       if (edit !== undefined) report('gone-is-gone', 'has', write, edit);
     }
-    for (const write of earlier) {
-      if (write.kind !== 'publish' || shown.some((other) => other === write || edits(other, write))) continue;
-      if (this.#isListed(channel, write, returnedAt)) report('nothing-lost', 'lacks', write);
-    }
   }
 
   #checkState(
     channel: ChannelModel,
     read: Read,
     shown: readonly Write[],
-    earlier: readonly Write[],
     report: (rule: Rule, why: string, ...writes: Write[]) => void,
   ): void {
     const { calledAt, returnedAt } = read;
@@ -234,11 +224,6 @@ class Judge {
       else if (replacement !== undefined) report('newest-value', 'has', set, replacement);
       else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
       else if (channel.hasExpired(set, calledAt)) report('key-expires', 'still has', set);
-    }
-    const missing = earlier.filter(({ kind, key }) => kind === 'set' && !shown.some((set) => set.key === key));
-    for (const set of new Map(missing.map((write) => [write.key, write])).values()) {
-      if (channel.keepsValue(set, calledAt, returnedAt))
-        report(set.isBound ? 'bound-key-stays' : 'nothing-lost', 'lacks', set);
     }
     const previous = this.#states.get(channel);
     this.#states.set(channel, read);
@@ -304,45 +289,7 @@ class Judge {
         }
       }
     }
-    const staysFor = ({ returnedAt }: Write) => reading.endedAt >= this.#timeline.afterCalm(returnedAt, ANSWER_MS);
-    for (const write of channel.stored) {
-      const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
-      if (!isDue || screen.has(write) || channel.mayBeDeleted(write, NEVER)) continue;
-      // both sides of a split have stored its id, and a reader gets each id once
-      const removals = channel.writes.filter((other) => other !== write && other.kind === 'remove');
-      if ([...screen.keys(), ...removals].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
-      // an edit goes with its message, which the other side of a split may have deleted before it
-      const isOfDeleted = (message: Write): boolean => edits(write, message) && channel.mayBeDeleted(message, NEVER);
-      if (this.#isDivided(write) && channel.writes.some(isOfDeleted)) continue;
-      // the library drops an edit that arrives after a newer one
-      if (write.kind === 'edit' && channel.mayFollow(write, NEVER).some((other) => edits(other, write))) continue;
-      // the gap of a pattern has its place where the nodes have noticed that too many were away
-      const mayPrecedeGap = (at: number) => reading.by !== undefined && this.#timeline.isDivided(at, at);
-      const later = [...received.keys()].find(
-        (other) =>
-          channel.isBefore(write, other) &&
-          !this.#timeline.isDivided(write.calledAt, other.returnedAt) &&
-          !mayPrecedeGap(cameAt.get(other)!),
-      );
-      const isPassedSoon = later !== undefined && cameAt.get(later)! < write.calledAt + CHANNEL_KEPT_MS;
-      if (!isPassedSoon && this.#mayBeForgottenUnread(write)) continue;
-      const gapIsDueBy = later === undefined || received.has(write) ? NEVER : cameAt.get(later)!;
-      if (gaps.some((at) => at >= write.calledAt && at <= gapIsDueBy)) continue;
-      const why = received.has(write) ? 'was told to delete' : 'got no gap, and not';
-      if (staysFor(write) || later) this.#report('no-silent-hole', write.returnedAt, `${where} ${why}`, write, later);
-    }
-    for (const write of reading.by === 'group' ? [] : screen.keys()) {
-      const deletion = channel.deletionOf(write, NEVER);
-      if (deletion === undefined || this.#mayBeForgottenUnread(deletion)) continue;
-      if (staysFor(deletion) && gaps.every((at) => at < deletion.calledAt))
-        this.#report('deletion-reaches-readers', deletion.returnedAt, `${where} still shows`, write, deletion);
-    }
-  }
-
-  /** docs/storage.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
-  #mayBeForgottenUnread({ calledAt, returnedAt }: Write): boolean {
-    const isBackBy = returnedAt + (this.#timeline.isCalm(calledAt - RETURN_MS, calledAt) ? 0 : RETURN_MS);
-    return this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, calledAt, isBackBy);
+    this.violations.push(...this.#losses.ofReading(channel, reading, { cameAt, shown: new Set(screen.keys()) }));
   }
 
   /** A reader of a pattern, or a group, gets a message for the first time at `at`, having got those in `before`. */

@@ -4,6 +4,8 @@ import { overlapsOf } from './overlaps.js';
 
 /** docs/guarantees.md: callers and readers are served within this time after a fault. */
 export const SOON_MS = 10_000;
+/** A call has its answer, and readers have its message, within this time, unless the cluster is changing. */
+export const ANSWER_MS = 8_000;
 /** A node that was down spends the end of its outage joining, so tables change then. */
 const REJOIN_MS = 1_000;
 /** docs/operations.md: a failed node stays a member for this long. */
