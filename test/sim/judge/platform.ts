@@ -14,6 +14,8 @@ const WITH_NOTICE = { noticeMs: 10_000, isSilent: true } as const;
 interface PlatformPorts {
   /** Called whenever nodes are stopped. Returns a function to call once they have ended. */
   onStop(count: number, noticeMs: number): () => void;
+  /** Called instead of `onStop` if the nodes end without closing their connections. */
+  onVanish(count: number): () => void;
   /** Cuts these nodes off from the others. Returns a function that says whether all have met again. */
   cutOff(hosts: readonly number[], forMs: number): () => boolean;
 }
@@ -80,7 +82,7 @@ export class HostingPlatform {
   *#fail({ count, lastsMs, ending }: FailedDeploy): Procedure {
     const fresh = this.#start(count, this.#nextLabel);
     yield lastsMs === undefined ? () => this.#areReady(fresh) : this.#after(lastsMs);
-    const onEnded = this.#ports.onStop(count, 0);
+    const onEnded = ending === 'silence' ? this.#ports.onVanish(count) : this.#ports.onStop(count, 0);
     for (const host of fresh) this.#world.stop(host, ending);
     onEnded();
   }

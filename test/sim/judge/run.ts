@@ -86,7 +86,8 @@ class JudgeRun {
     });
     this.#world = world;
     this.#platform = new HostingPlatform(world, this.#members, firstSpareHost, {
-      onStop: (count, noticeMs) => this.#onStopInDeploy(count, noticeMs),
+      onStop: (count, noticeMs) => this.#onStopInDeploy({ killed: noticeMs < DRAIN_MS ? count : 0 }),
+      onVanish: (count) => this.#onStopInDeploy({ killed: count, hasVanished: true }),
       cutOff: (hosts, forMs) => this.#cutOffInDeploy(hosts, forMs),
     });
     this.#callers = new Callers({
@@ -249,9 +250,8 @@ class JudgeRun {
     this.#platform.deploy(deploy, () => this.#end(whole));
   }
 
-  #onStopInDeploy(count: number, noticeMs: number): () => void {
-    const stop = this.#begin('unsettled', [], 'deploy');
-    stop.killed = noticeMs < DRAIN_MS ? count : 0;
+  #onStopInDeploy(how: Pick<Outage, 'killed' | 'hasVanished'>): () => void {
+    const stop = Object.assign(this.#begin('unsettled', [], 'deploy'), how);
     return () => this.#end(stop);
   }
 

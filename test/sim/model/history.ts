@@ -112,6 +112,8 @@ export interface Outage {
   spared?: readonly string[];
   /** Of a deploy: how many nodes it has killed together, without time to drain. */
   killed?: number;
+  /** Machines have vanished without closing their connections. */
+  hasVanished?: boolean;
 }
 
 /** At the time `at` the cluster went back to an earlier state, which lacks all that was written after `lostFrom`. */

@@ -12,6 +12,7 @@ function crash(from: number, to: number, fields: Partial<Outage> = {}): Outage {
 const stall = (from: number, to: number): Outage => crash(from, to, { kind: 'stalled' });
 const drain = (from: number, to: number): Outage => crash(from, to, { kind: 'unreachable', spared: [] });
 const deploy = (from: number, to: number): Outage => crash(from, to, { kind: 'unsettled', partOf: 'deploy' });
+const vanish = (from: number, to: number): Outage => ({ ...deploy(from, to), hasVanished: true });
 
 const CASES: readonly (readonly [what: string, outages: Outage[], ...overlaps: string[]])[] = [
   ['one crash', [crash(0, 10)]],
@@ -26,6 +27,14 @@ const CASES: readonly (readonly [what: string, outages: Outage[], ...overlaps: s
   ['a rolling restart', [drain(0, 3), drain(3.1, 6)]],
   ['a crash right after a drain', [drain(0, 3), crash(3.1, 6)], '3.1 to 6'],
   ['the steps of a deploy', [deploy(0, 20), deploy(2, 8), deploy(4, 12)]],
+  ['a machine that vanishes in a deploy', [deploy(0, 20), vanish(2, 8), deploy(10, 12)]],
+  [
+    'two machines that vanish in a deploy, one after the other',
+    [deploy(0, 30), vanish(2, 8), vanish(20, 26)],
+    '20 to 26',
+  ],
+  ['a machine that vanishes long after another', [deploy(0, 60), vanish(2, 8), vanish(45, 50)]],
+  ['a machine that vanishes while clients are patient after a stall', [stall(0, 10), vanish(40, 45)], '40 to 45'],
   ['a crash during a deploy', [deploy(0, 20), crash(5, 8)], '5 to 20'],
 ];
 

@@ -14,14 +14,23 @@ export function overlapsOf(outages: readonly Outage[], meetMs: number): Period[]
   return faults.flatMap((second, i) =>
     faults
       .slice(0, i)
-      .filter((first) => first.partOf === undefined || first.partOf !== second.partOf)
+      .filter((first) => !areOneFault(first, second))
       .filter((first) => second.from <= first.to + recoveryMs(first, second, meetMs))
       .map((first) => ({ from: second.from, to: Math.max(first.to, second.to) })),
   );
 }
 
+function areOneFault(first: Outage, second: Outage): boolean {
+  return first.partOf !== undefined && first.partOf === second.partOf && !(isSilent(first) && isSilent(second));
+}
+
+/** To a client, a machine that vanishes looks like one that stalls. */
+function isSilent({ kind, hasVanished }: Outage): boolean {
+  return kind === 'stalled' || hasVanished === true;
+}
+
 function recoveryMs(first: Outage, second: Outage, meetMs: number): number {
-  if (first.kind === 'stalled' && second.kind === 'stalled') return PATIENT_MS;
+  if (isSilent(first) && isSilent(second)) return PATIENT_MS;
   // A rolling restart does not pause between its joins and drains.
   return first.spared !== undefined && second.spared !== undefined ? 0 : meetMs;
 }
