@@ -8,7 +8,7 @@ import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.j
 import type { Print, SimViolation } from '../family.js';
 import { importOf } from '../memory-journal.js';
 import { Callers } from '../model/callers.js';
-import { describeHistory, NEVER, type Outage, textsIn, type UserHistory } from '../model/history.js';
+import { describeHistory, NEVER, type Outage, type Settings, textsIn, type UserHistory } from '../model/history.js';
 import { ManyReaders } from '../model/many-readers.js';
 import { OutboxUsers, TABS } from '../model/outbox-users.js';
 import { judge } from '../model/rules.js';
@@ -59,6 +59,15 @@ export function runJudge(scenario: JudgeScenario, print?: Print): JudgeOutcome {
   return new JudgeRun(scenario, print).run();
 }
 
+export function settingsOf({ options, nodes, timing }: JudgeScenario): Settings {
+  const { acks, copies, historyBytesPerNode: memoryBytes } = options;
+  const limitsOf = (channel: string) => ({
+    ...ruleOf(options, channel).history,
+    keyAgeMs: options.keyLimits.find(({ pattern }) => pattern === channel)?.keyAge,
+  });
+  return { acks, copies, nodes, memoryBytes, limitsOf, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS };
+}
+
 class JudgeRun {
   readonly #scenario: JudgeScenario;
   readonly #print: Print | undefined;
@@ -100,7 +109,6 @@ class JudgeRun {
 
   run(): JudgeOutcome {
     const [world, scenario, { history }] = [this.#world, this.#scenario, this.#callers];
-    const { options, nodes, timing } = scenario;
     for (const host of this.#members) world.at(host * 20, () => world.start(host));
     for (const i of USERS.keys()) world.at(USERS_START_MS - 100, () => world.start(NODES_MAX + i));
     for (const step of scenario.faults) world.at(step.at, () => this.#take(step));
@@ -122,13 +130,7 @@ class JudgeRun {
       browser?.end();
       this.#bringUsersBack();
       if (scenario.rests) this.#rest();
-      const limitsOf = (channel: string) => ({
-        ...ruleOf(options, channel).history,
-        keyAgeMs: options.keyLimits.find(({ pattern }) => pattern === channel)?.keyAge,
-      });
-      const { acks, copies } = options;
-      const settings = { acks, copies, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
-      this.#violations.push(...judge(history, { ...settings, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS }));
+      this.#violations.push(...judge(history, settingsOf(scenario)));
     } catch (error) {
       this.#violations.push({ rule: 'crash', what: error instanceof Error ? error.stack! : String(error) });
     }
