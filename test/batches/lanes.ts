@@ -33,10 +33,10 @@ const SLOWEST = [
  * rarer features and platforms, or more cases of something that the other suites cover too.
  */
 const EXTENDED = [
-  /^bench\/|^sim\/(?:mutants|checkers|edited|growth|world)/,
+  /^bench\/|^sim\/(?:checkers|edited|growth|world)/,
   // its animation is drawn without a GPU, and leaves too little CPU time for the tests beside it
   /^console\/demo/,
-  /^sim\/(?:small-slices|month|presence|\w+\/sweep)/,
+  /^sim\/(?:small-slices|month|presence|(?:delivery|ownership)\/sweep)/,
   /^(?:fairness|fuzz|replay)\/|\/scaler\.|^adapters\/socket-io-churn/,
   /^surroundings\/(?:browsers|frameworks|oldest|runtimes)/,
   /^connectors\/(?:kafka|postgres|redis)/,

@@ -1,4 +1,4 @@
-/** The simulator detects deliberate bugs. This is a sample of those that take long: `npm run sim -- FAMILY --mutants` runs all. */
+/** The simulator detects deliberate bugs. Slow ones are left out: `npm run sim -- FAMILY --mutants` runs all. */
 import { setImmediate as letAvaReport } from 'node:timers/promises';
 import test from 'ava';
 import { FAMILY as delivery } from './delivery/family.js';
@@ -8,6 +8,7 @@ import { runMutants } from './driver.js';
 import type { Family } from './family.js';
 import { FAMILY as growth } from './growth/family.js';
 import { FAMILY as judge } from './judge/family.js';
+import { JUDGE_MUTANTS } from './judge/mutants.js';
 import { FAMILY as membership } from './membership/family.js';
 import { FAMILY as ownership } from './ownership/family.js';
 import { FAMILY as presence } from './presence/family.js';
@@ -20,20 +21,10 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
     'no node dials dead members',
     'forgotten members leave no tombstones',
   ],
-  judge: [
-    'a lease never lapses',
-    'a node that is cut off keeps its clients',
-    'a renewal does not extend the lease',
-    'requests that waited through a stall are applied',
-    'the ids of a channel stay taken after it was cleared',
-    'a node that has missed removed entries keeps the older ones',
-    'a clearing is not passed on once its entry is removed',
-    'a slot summary also removes entries that its sender has never had',
-    'a backup includes slots that the node has handed over',
-    'the key of a user who has left is only hidden',
-    'what an owner decides about a key outranks newer values',
-  ],
+  judge: JUDGE_MUTANTS.filter(({ isRare }) => !isRare).map(({ name }) => name),
   delivery: DELIVERY_MUTANTS.filter(({ quick }) => quick).map(({ name }) => name),
+  // growth/growth.long.test.ts runs these
+  growth: [],
 };
 
 for (const family of FAMILIES) {

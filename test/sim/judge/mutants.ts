@@ -13,6 +13,8 @@ export interface JudgeMutant {
   readonly rule?: Rule;
   /** Seeds that have detected it, and so are tried first. */
   readonly seeds?: readonly number[];
+  /** Few seeds detect it, so a change of the product's timing may start a long search for a new one. */
+  readonly isRare?: boolean;
   /** For a bug that random faults hardly ever show: these run instead of seeds. */
   readonly scripted?: readonly JudgeScenario[];
 }
@@ -96,6 +98,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     name: 'a slot summary is ignored',
     edit: inLog('replication/gone', 'if (missed.length > 0) {', 'if (false) {'),
     seeds: [6842, 7624, 13509],
+    isRare: true,
   },
   {
     name: 'a slot summary also removes the values that its sender keeps',
