@@ -13,37 +13,41 @@ import { SMALL_STEPS } from './small-steps.js';
 
 /** A release also needs fresh ones: `npm run sim -- judge --seeds 5000 --from fresh`. */
 const SEEDS = 125;
-const SEEDS_PER_TEST = 25;
+const SEEDS_IN_SMALL_STEPS = 25;
+/** A test must end well within AVA's timeout, even at a low priority on a busy machine. */
+const SEEDS_PER_TEST = 5;
 
-for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {
-  test.serial(
-    `the seeds from ${from} to ${from + SEEDS_PER_TEST - 1} break no rule, and an erased write would not pass`,
-    async (t) => {
-      let precise = 0;
-      for (let seed = from; seed < from + SEEDS_PER_TEST; seed++) {
-        await letAvaReport();
-        const outcome = runJudge(makeJudgeScenario(seed));
-        const { violations, history, scenario } = outcome;
-        if (isJudgedPrecisely(outcome)) precise++;
-        t.deepEqual(violations.slice(0, 3), [], `npm run sim -- judge --from ${seed} --seeds 1`);
-        t.true(
-          history.writes.some(({ outcome }) => outcome === 'stored'),
-          `seed ${seed} stored nothing`,
-        );
-        for (const erasure of sampleErasures(history, seed))
-          t.notThrows(() => judgeErasure(history, settingsOf(scenario), erasure), `seed ${seed}`);
-      }
-      t.true(precise > SEEDS_PER_TEST / 3, `only ${precise} seeds had one fault at a time`);
-    },
-  );
+const precision: boolean[] = [];
+
+for (let seed = 1; seed <= SEEDS; seed++) {
+  test.serial(`seed ${seed} breaks no rule, and the model would notice a lost write`, async (t) => {
+    await letAvaReport();
+    const outcome = runJudge(makeJudgeScenario(seed));
+    const { violations, history, scenario } = outcome;
+    precision.push(isJudgedPrecisely(outcome));
+    t.deepEqual(violations.slice(0, 3), [], `npm run sim -- judge --from ${seed} --seeds 1`);
+    t.true(
+      history.writes.some(({ outcome }) => outcome === 'stored'),
+      'nothing was stored',
+    );
+    for (const erasure of sampleErasures(history, seed))
+      t.notThrows(() => judgeErasure(history, settingsOf(scenario), erasure));
+  });
 }
 
-test.serial('no rule is broken if copies and journals are written in many small steps', async (t) => {
-  const lines: string[] = [];
-  const family = await withEdit(SMALL_STEPS, 'test/sim/judge/family', ({ FAMILY }: { FAMILY: Family }) => FAMILY);
-  const hasPassed = sweep(family, { from: SEEDS + 1, seeds: SEEDS_PER_TEST }, (line) => lines.push(line));
-  t.true(hasPassed, lines.join('\n'));
+test.serial('more than a third of these seeds had one fault at a time', (t) => {
+  const precise = precision.filter(Boolean).length;
+  t.true(precise > precision.length / 3, `only ${precise} of ${precision.length}`);
 });
+
+for (let from = SEEDS + 1; from <= SEEDS + SEEDS_IN_SMALL_STEPS; from += SEEDS_PER_TEST) {
+  test.serial(`the seeds from ${from} break no rule if copies and journals are written in small steps`, async (t) => {
+    const lines: string[] = [];
+    const family = await withEdit(SMALL_STEPS, 'test/sim/judge/family', ({ FAMILY }: { FAMILY: Family }) => FAMILY);
+    const hasPassed = sweep(family, { from, seeds: SEEDS_PER_TEST }, (line) => lines.push(line));
+    t.true(hasPassed, lines.join('\n'));
+  });
+}
 
 /** For each place, a random write, and the last one before a gap, which is the most likely to be hidden by that gap. */
 function sampleErasures(history: UserHistory, seed: number): Erasure[] {
