@@ -11,6 +11,9 @@ import { type Entries, editOf, hasSameNumber } from './entries.js';
 import { EarlyErasures } from './keys/early-erasures.js';
 import type { KeyStore } from './keys/key-store.js';
 
+/** A clearing has shown an entry that was hidden as a duplicate. */
+type OnShown = (channel: Channel, address: number, now: number) => void;
+
 export class Deletions {
   /** Channels that may begin with cleared entries, which a full node removes first. Invariant: none of them is empty. */
   readonly cleared = new Set<Channel>();
@@ -19,6 +22,7 @@ export class Deletions {
   readonly #deduplicator: Deduplicator;
   readonly #keys: KeyStore;
   readonly #slices: Slices;
+  readonly #onShown: OnShown;
   /** The deleted ids that `eraseDuplicates` has to check, each with the time at which its wait began, or null. */
   readonly #uncheckedIds = new Map<Channel, Map<string, number | null>>();
   /** Invariant: it never falls, because compaction compares it with an earlier value. */
@@ -30,7 +34,8 @@ export class Deletions {
   /** Invariant: the sum of `#clearedBytesOf`. */
   #clearedBytes = 0;
 
-  constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
+  constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices, onShown: OnShown) {
+    this.#onShown = onShown;
     this.#keys = keys;
     this.#slices = slices;
     this.#deduplicator = deduplicator;
@@ -176,6 +181,7 @@ export class Deletions {
     for (const address of this.#deduplicator.freeIds(channel, before, now)) {
       const entry = this.#entries.at(address);
       if (entry.hasTags) this.#keys.onAdded(entry, /* isDisputed */ false, now);
+      this.#onShown(channel, address, now);
     }
     if (channel.length > 0) this.cleared.add(channel);
     this.#slices.start(this.#eraseAll(channel, before));

@@ -139,7 +139,10 @@ export class ChannelStore {
       onPurged: (name) => this.#onPurged(name),
       channel: (name) => this.channel(name),
     });
-    this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
+    // patterns and groups have skipped a hidden duplicate, so for them it arrives only when a clearing shows it
+    this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices, (channel, address, now) =>
+      this.lateArrivals.onReceived(channel, address, this.entries.stampOf(address), now),
+    );
     this.holds = new Holds(ports.slotOf);
     this.work = new WaitingWork({
       holds: this.holds,
