@@ -19,8 +19,11 @@ export class ItemWindow {
   #upTo: number;
   readonly #items = new Deque<PatternItem>();
   #bytes = 0;
-  /** The stamps of deletions that may apply to items here, by channel and message id. A repeated one moves to the end. */
-  readonly #deletions = new Map<string, number>();
+  /**
+   * The deletions that may apply to items here, by channel and message id. A repeated one moves to the end. A late deletion
+   * has a later place than its own `stamp`, and must not delete the messages in between.
+   */
+  readonly #deletions = new Map<string, { readonly stamp: number; readonly placeStamp: number }>();
   /** For each withdrawn channel, the stamp up to which readers get gaps instead of its items. */
   readonly #withdrawn = new Map<string, { readonly upTo: number; readonly reason: GapReason }>();
 
@@ -71,8 +74,8 @@ export class ItemWindow {
     }
     if (last !== undefined) this.#from = { stamp: last.stamp, rank: last.rank };
     for (const [name, { upTo }] of this.#withdrawn) if (upTo < this.#from.stamp) this.#withdrawn.delete(name);
-    for (const [name, stamp] of this.#deletions) {
-      if (stamp > this.#from.stamp) break;
+    for (const [name, { placeStamp }] of this.#deletions) {
+      if (placeStamp > this.#from.stamp) break;
       this.#deletions.delete(name);
     }
   }
@@ -84,14 +87,16 @@ export class ItemWindow {
 
   /** A gap counts as a clearing of its channel. */
   addDeletion(item: PatternItem): void {
-    const { channel, stamp } = item;
     const entry = fieldsOf(item);
     const id = entry === undefined ? null : idToDelete(entry);
     if (id === undefined) return;
-    const name = `${channel}\n${id ?? ALL_IDS}`;
-    if (stamp <= (this.#deletions.get(name) ?? 0)) return;
+    const name = `${item.channel}\n${id ?? ALL_IDS}`;
+    const known = this.#deletions.get(name);
+    const stamp = Math.max(entry?.stamp ?? item.stamp, known?.stamp ?? 0);
+    const placeStamp = Math.max(item.stamp, known?.placeStamp ?? 0);
+    if (stamp === known?.stamp && placeStamp === known.placeStamp) return;
     this.#deletions.delete(name);
-    this.#deletions.set(name, stamp);
+    this.#deletions.set(name, { stamp, placeStamp });
   }
 
   /**
@@ -135,7 +140,8 @@ export class ItemWindow {
     const withdrawn = this.#withdrawn.get(item.channel);
     if (withdrawn !== undefined && item.stamp <= withdrawn.upTo)
       return { ...gapItem(item.stamp, item.rank, item.channel, withdrawn.reason), via: item.via };
-    const isDeletedBy = (id: string): boolean => entry.dataStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
+    const isDeletedBy = (id: string): boolean =>
+      entry.dataStamp < (this.#deletions.get(`${item.channel}\n${id}`)?.stamp ?? 0);
     if (!isDeletedBy(ALL_IDS) && !isDeletedBy(entry.deletedAs)) return item;
     if (entry.tagged?.key === undefined) return null;
     const erased = { ...entryItem(item.stamp, item.rank, item.channel, entry), via: item.via };

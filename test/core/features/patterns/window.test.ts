@@ -1,4 +1,4 @@
-/** The memory of a pattern's window. */
+/** The memory of a pattern's window, and what its deletions hide. */
 import test from 'ava';
 import fc from 'fast-check';
 import { bytesOfItem } from '../../../../lib/core/features/patterns/items.js';
@@ -55,4 +55,17 @@ test('a window keeps its items unchanged, and holds no more memory than it count
     return heldBytes <= kept.reduce((sum, item) => sum + bytesOfItem(item), 0);
   });
   fc.assert(check, { seed: 1 });
+});
+
+test('a late clearing hides the messages before its own stamp, but not those before its later place', (t) => {
+  const fields = { channel: 'room', user: '', explicitId: '', publisher: 'p', seq: 2, data: 'null' };
+  const own = { slot: 3, log: 'AbCdEf02' as LogId, s: 1, previous: 0, stamp: 20, isFirst: false };
+  const clearing = entryItem(50, 3, 'room', { buffer: bytesOf({ ...fields, kind: 'deletion' }, own), start: 0 });
+  const window = new ItemWindow(0);
+  window.append([itemAt(10, 0, false), itemAt(30, 0, false), clearing], 60);
+
+  window.addDeletion(clearing);
+
+  const stamps = window.page(placeAfter(0), 10, (item) => item).items.map(({ stamp }) => stamp);
+  t.deepEqual(stamps, [30, 50]);
 });
