@@ -20,6 +20,9 @@ import { call, post, until, within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { CHROMIUM } from '../programs.js';
 
+const blocks = await readBlocks();
+const recipe = (text: string): string => blocks.find(({ code }) => code.includes(text))!.code;
+
 const FOLDER = join(ROOT, 'test/surroundings/routers');
 const test = testsThatNeed(
   CHROMIUM && existsSync(join(FOLDER, 'node_modules')),
@@ -65,10 +68,17 @@ function untilSubscribed({ url }: AppServer, count: number): Promise<void> {
   return untilAnswered(async () => (await call({ url }, '/subscriptions')).body === count, `${count} subscriptions`);
 }
 
-const TRPC_CLIENT = `
-  import { createTRPCClient, httpSubscriptionLink } from '@trpc/client';
+/** Each script defines the client `trpc`. */
+const TRPC_LINKS = {
+  httpSubscriptionLink: `
+    import { createTRPCClient, httpSubscriptionLink } from '@trpc/client';
+    const trpc = createTRPCClient({ links: [httpSubscriptionLink({ url: '/trpc' })] });`,
+  wsLink: recipe('wsLink('),
+};
+
+const trpcReader = (link: string, input = {}): string => `${link}
   window.fromTrpc = [];
-  createTRPCClient({ links: [httpSubscriptionLink({ url: '/trpc' })] }).onMessage.subscribe({}, {
+  trpc.onMessage.subscribe(${JSON.stringify(input)}, {
     onData: ({ data }) => data.type === 'subscribed' ? (window.hasTrpc = true) : fromTrpc.push(data.data ?? data.type),
   });`;
 
@@ -77,8 +87,9 @@ test('EventSource and tRPC miss and repeat nothing while one of three servers is
   const servers = [first, ...(await Promise.all([startServer(t, [first]), startServer(t, [first])]))];
   // the balancer knows one server at a time, so that each fault hits the readers
   const ports = [first.port];
-  const { code } = (await readBlocks()).find((block) => block.code.includes("new EventSource('/rooms"))!;
-  const script = `${TRPC_CLIENT} window.shown = []; const show = (data) => shown.push(data); ${code}
+  const code = recipe("new EventSource('/rooms");
+  const script = `${trpcReader(TRPC_LINKS.httpSubscriptionLink)}
+    window.shown = []; const show = (data) => shown.push(data); ${code}
     events.addEventListener('subscribed', () => (window.hasEvents = true));`;
   const page = await openWith(t, (await balance(t, ports)).url, script);
   await page.waitForFunction('window.hasTrpc && window.hasEvents');
@@ -109,16 +120,37 @@ test('EventSource and tRPC miss and repeat nothing while one of three servers is
   await untilSubscribed(servers[0]!, 0);
 });
 
-test("tRPC's client continues behind a gap, and 1,000 readers leave no subscription", async (t) => {
+test("tRPC's client continues behind a gap with both links, and 1,000 readers leave no subscription", async (t) => {
   const server = await startServer(t, [], 5);
   const { position } = (await post(server, '/publish', { id: 'first', data: 0 })).body;
   for (let data = 1; data <= 7; data++) await post(server, '/publish', { id: `${data}`, data });
-  const page = await openWith(t, server.url, TRPC_CLIENT.replace('({}', `({ lastEventId: '${position}' }`));
-  await page.waitForFunction('fromTrpc.includes(7)');
-  t.deepEqual(await page.evaluate('fromTrpc'), ['gap', 3, 4, 5, 6, 7]);
-  await page.close();
+  for (const [name, link] of Object.entries(TRPC_LINKS)) {
+    const page = await openWith(t, server.url, trpcReader(link, { lastEventId: position }));
+    await page.waitForFunction('fromTrpc.includes(7)');
+    t.deepEqual(await page.evaluate('fromTrpc'), ['gap', 3, 4, 5, 6, 7], name);
+    await page.close();
+  }
 
   await comeAndGo(`${server.url}/trpc/onMessage?input={}`, (count) => untilSubscribed(server, count));
+});
+
+test("tRPC's wsLink misses and repeats nothing if its server goes on for a while after the node has closed", async (t) => {
+  const first = await startServer(t, []);
+  const second = await startServer(t, [first]);
+  const ports = [first.port];
+  const page = await openWith(t, (await balance(t, ports)).url, trpcReader(TRPC_LINKS.wsLink));
+  await page.waitForFunction('window.hasTrpc');
+  await post(second, '/publish', { id: '1', data: 1 });
+  await page.waitForFunction('fromTrpc.includes(1)');
+
+  await post(first, '/close-node', {});
+  await post(second, '/publish', { id: '2', data: 2 });
+  await untilAnswered(async () => (await call(first, '/ws-errors')).body >= 2, 'a retry at the closed node');
+  ports[0] = second.port;
+  first.process.kill('SIGKILL');
+
+  await page.waitForFunction('fromTrpc.includes(2)');
+  t.deepEqual(await page.evaluate('fromTrpc'), [1, 2]);
 });
 
 /** Each layout renders the route's component `page`. `/away` takes a moment to load, during which Suspense keeps the old page. */

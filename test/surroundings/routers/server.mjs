@@ -2,7 +2,9 @@
 import { serve } from '@hono/node-server';
 import { initTRPC, TRPCError, tracked } from '@trpc/server';
 import { fetchRequestHandler } from '@trpc/server/adapters/fetch';
+import { applyWSSHandler } from '@trpc/server/adapters/ws';
 import { Hono } from 'hono';
+import { WebSocketServer } from 'ws';
 import { z } from 'zod';
 import { createNode, HalodError, toEventStream } from '../../../dist/lib/bundled/halod.js';
 import { evaluate, readBlocks } from '../../../dist/test/docs/recipes.js';
@@ -20,6 +22,10 @@ const trpc = initTRPC.create();
 const given = { node, protectedProcedure: trpc.procedure, HalodError, TRPCError, tracked, z };
 const router = trpc.router({ onMessage: await evaluate(recipe('tracked('), given, 'onMessage') });
 app.all('/trpc/*', (c) => fetchRequestHandler({ endpoint: '/trpc', req: c.req.raw, router }));
+let wsErrors = 0;
+applyWSSHandler({ wss: new WebSocketServer({ server, path: '/trpc' }), router, onError: () => wsErrors++ });
+app.get('/ws-errors', (c) => c.json(wsErrors));
+app.post('/close-node', (c) => node.close().then(() => c.json(null)));
 app.get('/', (c) => c.html('<!doctype html>'));
 app.post('/publish', async (c) => {
   const { id, data } = await c.req.json();
