@@ -1,6 +1,7 @@
 /** Fits the budgets for history and for slow clients to the machine, by the formula in docs/sizing.md. */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import { inheritedMemoryLimit } from './cgroup-memory.js';
 import { MiB } from './kinds.js';
 import { DEFAULTS, type NodeOptions } from './options.js';
 import { formatBytes } from './values.js';
@@ -33,7 +34,8 @@ export function machineMemory(): MachineMemory {
   const workers = Number(process.env[WORKERS_VARIABLE]) || 1;
   // without a limit, the result is 0, undefined or 2^64, depending on the runtime
   const containerBytes = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
-  return { totalBytes: Math.min(containerBytes, totalmem()) / workers, heapBytes: heapLimit() };
+  const totalBytes = Math.min(containerBytes, inheritedMemoryLimit(), totalmem()) / workers;
+  return { totalBytes, heapBytes: heapLimit() };
 }
 
 function heapLimit(): number {

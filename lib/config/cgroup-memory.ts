@@ -1,0 +1,38 @@
+/**
+ * The memory limits of the control groups above this process's own, as of a systemd slice or an ECS task.
+ * `process.constrainedMemory` misses them.
+ */
+import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
+
+const ROOT = '/sys/fs/cgroup';
+
+/** Infinite without a limit. With version 2, a container does not see the groups above its own. */
+export function inheritedMemoryLimit(read: (path: string) => string = readOrEmpty): number {
+  const groups = read('/proc/self/cgroup');
+  const ofVersion1 = /^\d+:memory:(.*)/m.exec(groups)?.[1];
+  // a container's own group is mounted at the root, where the walk ends
+  const limits =
+    ofVersion1 === undefined
+      ? withAncestors(/^0::(.*)/m.exec(groups)?.[1]).map((group) => read(`${ROOT}${group}/memory.max`))
+      : withAncestors(ofVersion1).map((group) => hierarchicalLimitIn(read(`${ROOT}/memory${group}/memory.stat`)));
+  return Math.min(...limits.map((text) => Number(text) || Number.POSITIVE_INFINITY));
+}
+
+function hierarchicalLimitIn(stat: string): string {
+  return /^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1] ?? '';
+}
+
+function withAncestors(group: string | undefined): string[] {
+  if (group === undefined) return [];
+  const parent = posix.dirname(group);
+  return parent === group ? [''] : [group, ...withAncestors(parent)];
+}
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return '';
+  }
+}
