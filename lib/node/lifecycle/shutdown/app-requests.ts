@@ -11,6 +11,7 @@ export class AppRequests implements WorkInProgress {
   readonly #open = new Set<ServerResponse>();
   #closesConnections = false;
   #waitsForGetsUntil = Number.POSITIVE_INFINITY;
+  #lastArrivalAt = Number.NEGATIVE_INFINITY;
 
   constructor(server: AppServer | undefined) {
     this.#server = server;
@@ -20,6 +21,11 @@ export class AppRequests implements WorkInProgress {
   get isBusy(): boolean {
     if (performance.now() < this.#waitsForGetsUntil) return this.#open.size > 0;
     return [...this.#open].some(({ req }) => req.method !== 'GET');
+  }
+
+  /** When the last request of a shutdown has arrived. */
+  get lastArrivalAt(): number {
+    return this.#lastArrivalAt;
   }
 
   /** For when the app's signal handlers wait for the requests. */
@@ -41,6 +47,7 @@ export class AppRequests implements WorkInProgress {
     if (this.#closesConnections) closeAfter(response);
     // an `EventSource` never finishes, and reconnects by itself
     if (response.closed || (method === 'GET' && headers.accept === 'text/event-stream')) return;
+    if (this.#closesConnections) this.#lastArrivalAt = performance.now();
     this.#open.add(response);
     response.once('close', () => this.#open.delete(response));
   };

@@ -7,6 +7,9 @@ import type { WorkInProgress } from './app-work.js';
 import { watchSignals } from './signals.js';
 import { waitWhile } from './wait.js';
 
+/** Under steady traffic, requests arrive until the time is up. The last of them still gets this long. */
+const LATE_REQUEST_MS = 2_000;
+
 /**
  * Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. When an exit would
  * lose nothing, it calls `beforeStop`, and the node keeps serving calls until that resolves.
@@ -23,17 +26,20 @@ export function shutDownOnSignals(
   const requests = new AppRequests(server);
   let deadline = 0;
   const stopWatching = watchSignals({
-    shutDown: async (runHandlers) => {
+    shutDown: async (beforeStop, areHandlersWaiting) => {
       deadline = performance.now() + workMs;
       requests.closeAfterAnswers();
-      if (runHandlers !== undefined) requests.limitWaitForGets();
+      if (areHandlersWaiting) requests.limitWaitForGets();
       // the server keeps listening meanwhile, because other nodes connect through it
-      await shutDown(workMs, requests, runHandlers);
+      await shutDown(workMs, requests, beforeStop);
       // lets the process end even if the app's handler leaves the server open
       server?.unref();
     },
-    beforeExit: () => {
-      if (server?.listening) server.close();
+    closeServer: () => {
+      if (server?.listening) {
+        server.close();
+        deadline = Math.max(deadline, requests.lastArrivalAt + LATE_REQUEST_MS);
+      }
       return waitWhile(() => requests.isBusy && performance.now() < deadline);
     },
   });

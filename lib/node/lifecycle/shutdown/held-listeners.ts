@@ -6,16 +6,16 @@ import { constants } from 'node:os';
 
 type SignalListener = ((signal: NodeJS.Signals, number?: number) => void) & { readonly listener?: unknown };
 
-/** False in Bun, whose `process` ignores the property `listener`. */
+/** False in Bun, whose `process` ignores the property `listener`, and once zone.js is loaded, which wraps all listeners. */
 export function canHoldListeners(): boolean {
   const emitter: NodeJS.EventEmitter = process;
   const event = Symbol('probe');
   const listener = (): void => undefined;
   const placeholder = Object.assign(() => undefined, { listener });
-  emitter.on(event, placeholder).off(event, listener);
-  const wasRemoved = emitter.listenerCount(event) === 0;
+  const isUnwrapped = emitter.on(event, placeholder).rawListeners(event)[0] === placeholder;
+  const wasRemoved = emitter.off(event, listener).listenerCount(event) === 0;
   emitter.off(event, placeholder);
-  return wasRemoved;
+  return isUnwrapped && wasRemoved;
 }
 
 export class HeldListeners {

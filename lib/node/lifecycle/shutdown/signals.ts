@@ -10,16 +10,16 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as `npm run`, which forwards it. */
 const SAME_KEYSTROKE_MS = 250;
 const EXIT_BY_SIGINT = 130;
-/** The time for the calls that a handler makes as soon as it runs. */
+/** The time for the calls that a handler makes as soon as it runs, or those of the server's last requests. */
 const LAST_CALLS_MS = 500;
 /** The symbol is global, because a bundler may load this module twice, and each copy would take the other for the app. */
 const SHARED = Symbol.for('halod.signals');
 
 export interface SignalTarget {
-  /** `runHandlers` is missing if no handlers wait. It is called when an exit would lose nothing, and the node stops after it. */
-  shutDown(runHandlers?: () => Promise<void>): Promise<void>;
-  /** Called after `shutDown`, unless the app's own handler is left to end the process. */
-  beforeExit(): Promise<void>;
+  /** `beforeStop` is called when an exit would lose nothing, and the node stops after it. */
+  shutDown(beforeStop: () => Promise<void>, areHandlersWaiting: boolean): Promise<void>;
+  /** Closes the app's server, and waits for its requests. It is not called if the app's own handler is left to do that. */
+  closeServer(): Promise<void>;
 }
 
 /** Returns a function that ends the watch. */
@@ -75,7 +75,10 @@ class ProcessSignals {
       process.off('exit', this.#warnOfEarlyExit);
       process.exit(EXIT_BY_SIGINT);
     }
-    const others = process.listeners(signal).filter((listener) => listener !== this.#onSignal);
+    // With zone.js, `listeners` has only those that were added after it was loaded, and `rawListeners` has wrappers of those.
+    const raw = process.rawListeners(signal);
+    const all = raw.includes(this.#onSignal) ? raw : process.listeners(signal);
+    const others = all.filter((listener) => listener !== this.#onSignal);
     // checked for later signals too, because some frameworks exit by removing their handler and raising the signal again
     this.#shutdown.endsProcess ||= others.length <= countPassiveListeners();
     if (isFirst) void this.#run(signal, this.#shutdown);
@@ -84,14 +87,20 @@ class ProcessSignals {
   async #run(signal: NodeJS.Signals, shutdown: Shutdown): Promise<void> {
     const targets = [...this.#targets];
     const handlers = shutdown.endsProcess ? undefined : this.#held?.get(signal);
-    const arrive = handlers && onceAllArrive(targets, () => this.#runHandlers(handlers));
+    const closeServers = (): Promise<unknown> => Promise.allSettled(targets.map((target) => target.closeServer()));
+    const arrive = onceAllArrive(targets, async () => {
+      if (handlers !== undefined) await this.#runHandlers(handlers);
+      else if (shutdown.endsProcess) await Promise.race([closeServers(), pause(LAST_CALLS_MS)]);
+    });
     process.on('exit', this.#warnOfEarlyExit);
     await Promise.allSettled(
       // a node that is still starting, or that fails, stops without a handover
-      targets.map((target) => target.shutDown(arrive && (() => arrive(target))).finally(() => arrive?.(target))),
+      targets.map((target) =>
+        target.shutDown(() => arrive(target), handlers !== undefined).finally(() => arrive(target)),
+      ),
     );
     process.off('exit', this.#warnOfEarlyExit);
-    if (shutdown.endsProcess) await Promise.allSettled(targets.map((target) => target.beforeExit()));
+    if (shutdown.endsProcess) await closeServers();
     // raising the signal again would not do, because the kernel ignores it for process 1 of a container
     if (shutdown.endsProcess) process.exit();
     this.#shutdown = null;

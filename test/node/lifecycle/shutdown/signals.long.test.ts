@@ -40,12 +40,14 @@ const hasMember = (node: Node, state: string): boolean => node.core.cluster().no
 
 for (const [handler, code] of [
   ['is missing', 0],
+  ['is missing, and zone.js wraps all listeners', 0],
   ['exits at once', 7],
   ['closes the server', 7],
   ['cleans up after the node', 7],
   ['publishes', 7],
   ['comes after the node', 7],
   ['replaces all others', 7],
+  ['is hidden by zone.js', 7],
   ['raises the signal again', 0],
   ['only stops its timer', 0],
 ] as const) {
@@ -86,6 +88,13 @@ test('a request that hangs does not keep the process beyond the time limit', asy
   await beginRequest(app.url);
   app.child.kill('SIGTERM');
   t.is(await app.exitCode(), 0);
+});
+
+test('requests that arrive until the time is up are answered too', async (t) => {
+  const app = await startApp(t, 'none', { drainTimeoutMs: 300 }, { STEADY_TRAFFIC: '1' });
+  app.child.kill('SIGTERM');
+  t.is(await app.exitCode(), 0);
+  t.regex(app.stderr(), /^0 unanswered/m);
 });
 
 test('a handler does not wait for a long GET, and can use a lone node', async (t) => {
