@@ -193,7 +193,7 @@ function accessWarningsOf(options: CreateNodeOptions, given: GivenOptions, compl
 
 function checkHooks(hooks: CreateNodeOptions, { publishUrl }: NodeOptions): void {
   for (const name of [...PROTECTING_HOOKS, 'subscriptions'] as const) {
-    const advice = name === 'use' ? '; for several, pass express.Router().use(first, second)' : '';
+    const advice = name === 'use' ? '; for several, pass express().use(first, second)' : '';
     if (hooks[name] && typeof hooks[name] !== 'function')
       throw new OptionError(name, `${name}: must be a function${advice}`);
   }
