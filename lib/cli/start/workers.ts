@@ -12,6 +12,7 @@ import { type AddressInfo, createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { WORKERS_VARIABLE } from '../../config/machine-memory.js';
+import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Node } from '../../node/node.js';
 import { bindAddress, listenUrl } from '../../node/process/net/listen-url.js';
@@ -200,9 +201,8 @@ class WorkerGroup {
     const others = this.#workersKnowEachOther
       ? Array.from({ length: workers }, (_, i) => listenUrl(host, port + i + 1, tlsCert !== ''))
       : [...this.#serving].filter(([i]) => i !== index).map(([, served]) => served.url);
-    // A seed is often the shared port of another group, which opens only when that group serves.
-    // So the next port, which is that of the group's first worker, is a seed too.
-    const firstWorkers = seeds.map((seed) => seed.replace(/(?<=:)\d+$/, (shared) => String(Number(shared) + 1)));
+    // a seed is often the shared port of another group, which opens only when that group serves
+    const firstWorkers = seeds.map((seed) => firstWorkerUrl(seed, tlsCert !== ''));
     for (const seed of [...seeds, ...firstWorkers, ...others]) own.push('--seed', seed);
     // a worker without seeds begins the cluster at once, because the others only start once it serves
     if (seeds.length + others.length === 0 && !this.#workersKnowEachOther) own.push('--bootstrap');
@@ -295,6 +295,14 @@ class WorkerGroup {
   #signalAll(signal: NodeJS.Signals): void {
     for (const worker of this.#workers.values()) signalChild(worker.process, signal);
   }
+}
+
+/** The URL of a group's first worker, which listens on the port after the shared one. `seed` names the shared port. */
+export function firstWorkerUrl(seed: string, hasTls: boolean): string {
+  const url = new URL(nodeUrlOf(seed, hasTls));
+  const sharedPort = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+  url.port = String(sharedPort + 1);
+  return nodeUrlOf(url.href);
 }
 
 /** Resolves to `port`, or to a free one if it is 0. Rejects if the port is taken. */
