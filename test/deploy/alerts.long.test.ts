@@ -55,6 +55,11 @@ async function firing(t: ExecutionContext, before: Scrape, after = before): Prom
     const later = last === undefined ? ['stale'] : Array.from({ length: 30 }, (_, i) => last + i * step);
     return { series: name, values: [first ?? '_', ...later].join(' ') };
   });
+  return firingAfter(t, series);
+}
+
+/** The alerts that fire after 30 minutes. Each series has a value for every minute, in promtool's notation. */
+async function firingAfter(t: ExecutionContext, series: { series: string; values: string }[]): Promise<string[]> {
   // promtool lists the alerts when it finds that they are not the expected none
   const query = { expr: 'ALERTS{alertstate="firing"}', eval_time: '30m', exp_samples: [] };
   const tests = [{ interval: '1m', input_series: series, promql_expr_test: [query] }];
@@ -94,6 +99,21 @@ test('a healthy cluster raises no alert, and each node that dies raises more', a
   t.deepEqual(await firing(t, await scrape(nodes)), ['Down']);
   // the targets are gone too, as in Kubernetes, and another cluster still answers
   t.deepEqual(await firing(t, healthy, await scrape([await startNode(t, SINGLE)], 'other')), ['Down']);
+});
+
+test('a node that keeps restarting raises an alert, but rolling restarts and other programs do not', async (t) => {
+  t.regex((await call(await startNode(t), '/metrics')).body, /^process_start_time_seconds \d+$/m);
+  const alertsWith = (startTimes: string, ready: string): Promise<string[]> =>
+    firingAfter(t, [
+      { series: 'process_start_time_seconds{job="chat",instance="a"}', values: startTimes },
+      { series: 'halod_ready{job="chat",instance="a"}', values: ready },
+      { series: 'halod_ready{job="chat",instance="b"}', values: '1x30' },
+      { series: 'process_start_time_seconds{job="other",instance="c"}', values: '0+60x30' },
+    ]);
+  t.deepEqual(await alertsWith('0x20 1 1 2 2 3 3 4 4 4 4', '1x30'), ['CrashLooping']);
+  t.deepEqual(await alertsWith('0x20 1 1 2 2 3 3 4 4 4 stale', '1x29 stale'), ['CrashLooping'], 'while it is down');
+  t.deepEqual(await alertsWith('0x20 stale 1x8', '1x20 stale 0 1x7'), [], 'one deploy');
+  t.deepEqual(await alertsWith('0x20 1 1 2 2 3x5', '1x30'), [], 'three rolling restarts');
 });
 
 test('a node whose peer has left has too few copies', async (t) => {

@@ -94,6 +94,17 @@ groups:
             The logs of the other nodes name it. Restart it with its --data, or start a new node at its URL. If you have
             replaced it at another URL, silence this alert, which ends after three days.
 
+      # A quick restart resets the `for` of the other rules. Up to three restarts may be deploys or a secret rotation.
+      - alert: HalodCrashLooping
+        expr: changes(process_start_time_seconds[30m]) > 3 and on (job, instance) max_over_time(halod_ready[30m])
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting"
+          description: >-
+            Read its log before each restart, and ask systemd or Kubernetes why the process ended. If it ran out of
+            memory, raise its memory limit, or lower --history-memory.
+
       - alert: HalodTooFewCopies
         expr: min by (job) (halod_copies_missing) > 0
         for: 10m
