@@ -2,11 +2,13 @@
 
 import { escapeControls } from '../../../base/control-characters.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
+import { isLoopback } from '../../../config/complete.js';
 import { expectedMembers, type SavedMembership } from '../../../core/cluster/membership/memory.js';
 import { type DialFailure, isLive, type Member } from '../../../core/cluster/membership/types.js';
 import type { Core } from '../../../core/core.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { isOtherRelease } from '../../../wire/peer/handshake.js';
+import { isForeignAddress } from '../../process/net/listen-url.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import type { LinkEnd, PeerLink } from './link.js';
 
@@ -82,6 +84,11 @@ export class LinkWarnings {
     const { url } = this.#self;
     if (peer.url === url && !this.#isWorker)
       this.#warn(`another node has the URL ${url} too; set --advertise to an address that leads to this node alone`);
+    // a node that starts before its machine has an address falls back to loopback, and keeps that URL
+    if (isLoopback(hostOf(url)) && isForeignAddress(hostOf(peer.url)))
+      this.#warn(
+        `this node gives ${url} as its address, which the nodes on other machines cannot reach; if it started before the network was up, restart it, and otherwise check --host and --advertise`,
+      );
   }
 
   onUnreachable(peer: NodeId, url: string): void {
@@ -210,6 +217,11 @@ export class LinkWarnings {
   #warn(text: string, key?: string): void {
     this.#ports.warn(escapeControls(text), key);
   }
+}
+
+/** Returns '' if `url` is not valid, because another node may send any text. */
+function hostOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).hostname : '';
 }
 
 function describe({ code, text }: LinkEnd): string {

@@ -1,6 +1,7 @@
 /** The URL at which others reach a server that listens on a host and a port. */
 import { isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { isLoopback } from '../../../config/complete.js';
 
 const IPV4_LINK_LOCAL = '169.254.';
 const IPV6_LINK_LOCAL = 'fe80';
@@ -44,6 +45,14 @@ export function outsideAddresses(wildcard: string): string[] {
     .filter((address) => !address.startsWith(IPV6_LINK_LOCAL));
   const routable = outside.filter((address) => !address.startsWith(IPV4_LINK_LOCAL));
   return routable.length > 0 ? routable : outside;
+}
+
+/** Whether the host is an IP address that no interface of this machine has. False if the interfaces cannot be listed. */
+export function isForeignAddress(host: string): boolean {
+  const bare = bareAddress(host);
+  if (isIP(bare) === 0 || isWildcard(bare) || isLoopback(bare)) return false;
+  const { addresses, error } = listInterfaces();
+  return error === undefined && !addresses.some(({ address }) => address === bare);
 }
 
 /** A warning if `listenUrl` falls back to 127.0.0.1 for this host because the interfaces cannot be listed. */

@@ -1,5 +1,7 @@
-/** When a node warns of its seeds, and what it advises while it is still joining. */
+/** When a node warns of its seeds or its own URL, and what it advises while it is still joining. */
 
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import test from 'ava';
 import { TIMEOUTS } from '../../../../lib/base/timeouts.js';
 import { LinkWarnings } from '../../../../lib/node/peers/links/link-warnings.js';
@@ -66,4 +68,34 @@ test('a seed whose node has left, or has failed and been replaced, is no warning
   t.deepEqual(seedWarnings('refused', { state: 'left' }).flat(), []);
   t.deepEqual(seedWarnings('timeout', { state: 'left' }).flat(), []);
   t.deepEqual(seedWarnings('refused', { state: 'failed', isReplaced: true }).flat(), []);
+});
+
+/** The warnings of a node at `url`, on a machine with the address 10.0.0.7, when it links with a node at `peerUrl`. */
+function urlWarnings(url: string, peerUrl: string): string[] {
+  const texts: string[] = [];
+  const warnings = new LinkWarnings({ url } as never, false, false, {
+    now: () => 0,
+    warn: (text: string) => texts.push(text),
+  } as never);
+  const { networkInterfaces } = os;
+  os.networkInterfaces = () => ({ eth: [{ address: '10.0.0.7' } as os.NetworkInterfaceInfo] });
+  syncBuiltinESMExports();
+  try {
+    warnings.onUp({ url: peerUrl } as never, undefined);
+  } finally {
+    os.networkInterfaces = networkInterfaces;
+    syncBuiltinESMExports();
+  }
+  return texts;
+}
+
+test('a node with a loopback URL warns when it links with a node on another machine', (t) => {
+  for (const peerUrl of ['http://10.0.0.5:7400', 'https://[fd00::5]:7400/halod'])
+    t.regex(urlWarnings('http://127.0.0.1:7400', peerUrl).join(), /gives http:\/\/127\.0\.0\.1:7400 .*--advertise/);
+  t.deepEqual(urlWarnings('http://10.0.0.7:7400', 'http://10.0.0.5:7400'), []);
+});
+
+test('a loopback URL is no warning if the other node may be on the same machine', (t) => {
+  for (const host of ['127.0.0.1', '127.0.0.2', '[::1]', 'localhost', '10.0.0.7', '0.0.0.0', 'laptop', 'not a host'])
+    t.deepEqual(urlWarnings('http://127.0.0.1:7400', `http://${host}:7401`), [], host);
 });
