@@ -2,7 +2,7 @@
  * What follows from the writes to one channel. A write takes its place in the channel's order at some moment between its call and
  * its answer, so of many facts the model knows only that they surely hold, or that they may.
  */
-import { type Conditions, firstExcuse, type LossExcuse } from './excuses.js';
+import { type ExcuseConditions, firstExcuse, type LossExcuse } from './excuses.js';
 import { type ChannelLimits, NEVER, type ReaderRecord, type Write } from './history.js';
 import type { Timeline } from './timeline.js';
 
@@ -223,7 +223,7 @@ export class ChannelModel {
   }
 
   /** Why the key of this set may have no value between these times. */
-  excusesOfKey(set: Write, from: number, to: number): Conditions<LossExcuse> {
+  excusesOfKey(set: Write, from: number, to: number): ExcuseConditions<LossExcuse> {
     const values = [set, ...this.mayFollow(set, to).filter(({ key }) => key === set.key)];
     return {
       deleted: () => values.some((value) => value.kind !== 'set' || this.mayBeDeleted(value, to)),

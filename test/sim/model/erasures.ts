@@ -1,16 +1,16 @@
 /** Tests the model itself: if an acknowledged write is erased from a right history, a rule must fire or the manual must allow it. */
 import { edits } from './channel-model.js';
-import { Excused, type LossExcuse, type Place } from './excuses.js';
+import { Excused, type LossExcuse, type LossPlace } from './excuses.js';
 import { describeWrite, type ReaderRecord, type Settings, UserHistory, type Write } from './history.js';
 import { judge } from './rules.js';
 
 /** A message is erased from the history or from its subscribers, a key from the state, and a job from its group. */
 export interface Erasure {
   readonly write: Write;
-  readonly place: Place;
+  readonly place: LossPlace;
 }
 
-export const PLACES: readonly Place[] = ['history', 'subscriber', 'state', 'group'];
+export const PLACES: readonly LossPlace[] = ['history', 'subscriber', 'state', 'group'];
 
 /** The beginning of each excuse's row in the list of losses in docs/guarantees.md. */
 export const LISTED_AS: Readonly<Partial<Record<LossExcuse, string>>> = {
@@ -25,13 +25,13 @@ export const LISTED_AS: Readonly<Partial<Record<LossExcuse, string>>> = {
 };
 
 /** In these cases nothing is lost, because a user has removed the write, or a subscriber was not promised to get it. */
-function isNoLoss(excuse: LossExcuse, place: Place): boolean {
+function isNoLoss(excuse: LossExcuse, place: LossPlace): boolean {
   if (excuse === 'reader-got-gap' || excuse === 'reader-left') return place === 'subscriber';
   return excuse === 'deleted' || excuse === 'edited-again' || excuse === 'holder-away';
 }
 
 /** The acknowledged writes that were seen in this place. */
-export function erasuresIn({ writes, reads, readings }: UserHistory, place: Place): Erasure[] {
+export function erasuresIn({ writes, reads, readings }: UserHistory, place: LossPlace): Erasure[] {
   const readers = readings.filter((reading) => placeOf(reading) === place);
   const wasSeen = ({ text, calledAt }: Write): boolean =>
     reads.some(({ kind, texts }) => kind === place && texts.includes(text)) ||
@@ -79,6 +79,6 @@ function without(history: UserHistory, { write, place }: Erasure): UserHistory {
   return Object.assign(new UserHistory(), history, { reads, readings });
 }
 
-function placeOf({ by }: ReaderRecord): Place {
+function placeOf({ by }: ReaderRecord): LossPlace {
   return by === 'group' ? 'group' : 'subscriber';
 }

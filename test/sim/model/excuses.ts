@@ -37,18 +37,18 @@ export type LossExcuse =
 export type Excuse = GapExcuse | LossExcuse;
 
 /** Says for some excuses whether they apply. They are tried in the order of the keys. */
-export type Conditions<E extends Excuse> = { readonly [excuse in E]?: () => boolean };
+export type ExcuseConditions<E extends Excuse> = { readonly [excuse in E]?: () => boolean };
 
 /** Where a write is missing: in a read of the history or the state, at a subscriber, or at a group. */
-export type Place = 'history' | 'state' | 'subscriber' | 'group';
+export type LossPlace = 'history' | 'state' | 'subscriber' | 'group';
 
 export interface ExcusedLoss {
   readonly excuse: LossExcuse;
   readonly write: Write;
-  readonly place: Place;
+  readonly place: LossPlace;
 }
 
-export function firstExcuse<E extends Excuse>(conditions: Conditions<E>): E | undefined {
+export function firstExcuse<E extends Excuse>(conditions: ExcuseConditions<E>): E | undefined {
   return (Object.keys(conditions) as E[]).find((excuse) => conditions[excuse]!());
 }
 
@@ -65,13 +65,13 @@ export class Excused {
     return new Set([...this.#gaps, ...this.#losses.map(({ excuse }) => excuse)]);
   }
 
-  acceptsGap(conditions: Conditions<GapExcuse>): boolean {
+  acceptsGap(conditions: ExcuseConditions<GapExcuse>): boolean {
     const excuse = firstExcuse(conditions);
     if (excuse !== undefined) this.#gaps.add(excuse);
     return excuse !== undefined;
   }
 
-  acceptsLoss(write: Write, place: Place, conditions: Conditions<LossExcuse>): boolean {
+  acceptsLoss(write: Write, place: LossPlace, conditions: ExcuseConditions<LossExcuse>): boolean {
     const excuse = firstExcuse(conditions);
     if (excuse !== undefined) this.#losses.push({ excuse, write, place });
     return excuse !== undefined;

@@ -1,6 +1,6 @@
 /** The rules about gaps: a reader gets one only if it may have missed something, and always if the cluster has gone back in time. */
 import { CHANNEL_KEPT_MS, type ChannelModel } from './channel-model.js';
-import type { Conditions, Excused, GapExcuse } from './excuses.js';
+import type { ExcuseConditions, Excused, GapExcuse } from './excuses.js';
 import {
   describeReading,
   describeWrite,
@@ -71,7 +71,7 @@ export class GapRules {
   }
 
   /** `since`: when the reader was last known to be up to date. */
-  #causesOf(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent, since: number): Conditions<GapExcuse> {
+  #causesOf(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent, since: number): ExcuseConditions<GapExcuse> {
     const { channels, rollbacks, damagedAt, timeline } = this.#facts;
     if (reading.by === 'group' && isCreatedAgain(gap))
       return {
@@ -84,7 +84,7 @@ export class GapRules {
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
     const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
-    const ofEveryGap: Conditions<GapExcuse> = {
+    const ofEveryGap: ExcuseConditions<GapExcuse> = {
       'gap-for-full-memory': () => this.mayFollowEviction(reading, gap),
       'gap-for-rollback': () => rollbacks.some(({ at }) => isNews(at)),
       'gap-for-damage': () => damagedAt.some(isNews),

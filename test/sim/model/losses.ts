@@ -1,6 +1,6 @@
 /** The rules about acknowledged writes that a read or a reader lacks. Only a named excuse allows that. */
 import { CHANNEL_KEPT_MS, type ChannelModel, edits, hasSameId, RETURN_MS } from './channel-model.js';
-import { type Conditions, type Excused, firstExcuse, type LossExcuse } from './excuses.js';
+import { type ExcuseConditions, type Excused, firstExcuse, type LossExcuse } from './excuses.js';
 import { type GapRules, isCreatedAgain, LATE_WORK_MS } from './gaps.js';
 import {
   describeRead,
@@ -24,7 +24,7 @@ interface Facts {
 }
 
 /** What a reader has got. */
-export interface Received {
+export interface ReceivedWrites {
   /** When each write first came. */
   readonly cameAt: ReadonlyMap<Write, number>;
   /** What the app still shows. */
@@ -57,7 +57,7 @@ export class LossRules {
       place === 'state'
         ? write.kind === 'set' && !shown.some(({ key }) => key === write.key)
         : write.kind === 'publish' && !shown.some((other) => other === write || edits(other, write));
-    const excusesOf = (write: Write): Conditions<LossExcuse> =>
+    const excusesOf = (write: Write): ExcuseConditions<LossExcuse> =>
       place === 'state'
         ? channel.excusesOfKey(write, calledAt, returnedAt)
         : {
@@ -77,7 +77,7 @@ export class LossRules {
     }
   }
 
-  *ofReading(channel: ChannelModel, reading: ReaderRecord, received: Received): Generator<Violation> {
+  *ofReading(channel: ChannelModel, reading: ReaderRecord, received: ReceivedWrites): Generator<Violation> {
     const { timeline, excused } = this.#facts;
     const isMissing = (write: Write): boolean =>
       ['publish', 'set', 'edit'].includes(write.kind) &&
@@ -112,7 +112,7 @@ export class LossRules {
     }
   }
 
-  #holeOf(channel: ChannelModel, reading: ReaderRecord, { cameAt }: Received, write: Write): Hole {
+  #holeOf(channel: ChannelModel, reading: ReaderRecord, { cameAt }: ReceivedWrites, write: Write): Hole {
     const { timeline } = this.#facts;
     // the gap of a pattern has its place where the nodes have noticed that too many were away
     const mayPrecedeGap = (at: number): boolean => reading.by !== undefined && timeline.isDivided(at, at);
@@ -127,18 +127,18 @@ export class LossRules {
     return { write, later, passedAt, gaps };
   }
 
-  #excusesOfHole(channel: ChannelModel, reading: ReaderRecord, hole: Hole): Conditions<LossExcuse> {
+  #excusesOfHole(channel: ChannelModel, reading: ReaderRecord, hole: Hole): ExcuseConditions<LossExcuse> {
     const { timeline, gaps: gapRules } = this.#facts;
     const { write, later, passedAt, gaps } = hole;
     const { calledAt, returnedAt } = write;
     // an edit goes with its message, which the other side of a split may have deleted before it
     const isOfDeleted = (message: Write): boolean => edits(write, message) && channel.mayBeDeleted(message, NEVER);
-    const ofSubscriber: Conditions<LossExcuse> = {
+    const ofSubscriber: ExcuseConditions<LossExcuse> = {
       'reader-got-gap': () => gaps.length > 0,
       'forgotten-unread': () => passedAt >= calledAt + CHANNEL_KEPT_MS && this.#mayBeForgottenUnread(write),
     };
     // a gap alone does not excuse a missing job, because most gaps of a group only say that the nodes are in doubt
-    const ofGroup: Conditions<LossExcuse> = {
+    const ofGroup: ExcuseConditions<LossExcuse> = {
       'group-created-again': () => gaps.some(isCreatedAgain),
       'group-full': () => gaps.some((gap) => gapRules.mayFollowEviction(reading, gap)),
       'late-job': () =>
@@ -174,7 +174,7 @@ function isRepeat(
   channel: ChannelModel,
   write: Write,
   isMissing: (write: Write) => boolean,
-  excusesOf: (write: Write) => Conditions<LossExcuse>,
+  excusesOf: (write: Write) => ExcuseConditions<LossExcuse>,
 ): boolean {
   const isAccountedFor = (other: Write): boolean =>
     other.outcome !== 'stored' || !isMissing(other) || firstExcuse(excusesOf(other)) !== undefined;
