@@ -44,6 +44,8 @@ export interface PeerFacts {
   /** The node is no longer a member, and is not expected back. */
   isGone?(peer: NodeId): boolean;
   repairs(): RepairFacts;
+  /** One of this node's seeds leads to no live member. */
+  hasAbsentSeed?(): boolean;
   /** Members that this node has not reached for seconds, and that are not declared failed. */
   unreachableMembers(): ReadonlySet<NodeId>;
   readonly mayHaveOldFrames: PeerNetwork['mayHaveOldFrames'];
@@ -61,6 +63,8 @@ export interface ChannelsPorts extends PeerFacts {
   readonly commits?: CommitWatcher | undefined;
   /** The cluster's time, in ms since 1970 (../cluster/clock.ts). */
   timeAt(now: number): number;
+  /** When the cluster began, by `timeAt`; 0 if a node has restored older history. */
+  beganAt?(): number;
   /** The most by which any peer's clock is ahead of `timeAt`. */
   aheadMs?(): number;
   /** The total idle time of the event loop. */

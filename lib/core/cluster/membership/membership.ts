@@ -239,6 +239,11 @@ export class Membership {
     return this.#founding.mayFinishJoining(this.#antiEntropy.agreedAt, now) && this.#unmet.isWaitOver(now);
   }
 
+  /** One of the seeds leads neither to a live member nor to this node. */
+  get hasAbsentSeed(): boolean {
+    return this.#reconnector.absentSeeds.length > 0;
+  }
+
   /** Sizes of all collections that could grow, and the local health score, for metrics and the simulator. */
   sizes() {
     return {

@@ -20,8 +20,10 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
  * then push out other history.
  */
 const FAILURE = { beforeMs: 90_000, afterMs: 60_000, share: 1 / 8 } as const;
+/** For this long after empty nodes have begun a cluster, they expect that an absent seed may bring groups. */
+const SEED_WAIT_MS = 60_000;
 
-type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn'>;
+type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn' | 'timeAt' | 'beganAt' | 'hasAbsentSeed'>;
 
 export class WorkRelease {
   readonly #store: ChannelStore;
@@ -32,6 +34,8 @@ export class WorkRelease {
   #highestStamp = 0;
   /** The journal is being read, and each group in it begins with a delay. */
   #delaysRestored = false;
+  /** Invariant: once false, it stays false, because a seed that fails later has already sent its holds. */
+  #awaitsHolds = true;
   #failed: readonly NodeId[] = [];
   readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
   readonly #lastDropWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly dropped: number }>();
@@ -40,8 +44,9 @@ export class WorkRelease {
     this.#store = store;
     this.#ports = ports;
     this.#pass = ports.slices.job(() => this.#trimAndRecount());
-    const isNeeded = (): boolean => store.holds.hasGroups || store.work.channelCount > 0;
+    const isNeeded = (): boolean => store.holds.mayDelayTrimming || store.work.channelCount > 0;
     const check = (now: number): void => {
+      this.#checkMissingHolds(now);
       if (isNeeded() && now >= this.#nextPassAt) this.#pass(COST_PER_SHARE);
     };
     ports.timers.every(INTERVAL_MS, check, isNeeded);
@@ -53,6 +58,19 @@ export class WorkRelease {
   onTable(failed: readonly NodeId[], now: number): void {
     if (failed.some((id) => !this.#failed.includes(id))) this.expectLateEntries(now);
     this.#failed = failed;
+    this.#checkMissingHolds(now);
+  }
+
+  /**
+   * Empty nodes may serve before the only node that knows the groups is back, for example in a restore. Holds precede
+   * everything else on a link, so they are here by the time that this node hears of that node or of its history.
+   */
+  #checkMissingHolds(now: number): void {
+    if (!this.#awaitsHolds) return;
+    const ports = this.#ports;
+    const isClusterNew = ports.timeAt(now) < (ports.beganAt?.() ?? 0) + SEED_WAIT_MS;
+    this.#awaitsHolds = isClusterNew && ports.hasAbsentSeed?.() === true && this.#hasRoom;
+    this.#store.holds.setIncomplete(this.#awaitsHolds);
   }
 
   /** Another node has failed, or this one is cut off or has restarted. */

@@ -435,7 +435,7 @@ export class ChannelStore {
     this.closed.onStored(stamp);
     this.#entryCount++;
     this.#addedBytes += length;
-    if (this.holds.hasGroups) this.work.onAdded(channel, stamp, length);
+    if (this.holds.mayDelayTrimming) this.work.onAdded(channel, stamp, length);
     if (other !== null) this.deduplicator.hideDuplicate(channel, address, stamp, other);
     const isDisputed = this.#isDisputed(log, other);
     if (entry.hasTags && !channel.isCleared(entry)) {
@@ -533,7 +533,7 @@ export class ChannelStore {
    * channel must not be empty.
    */
   isFirstWork(channel: Channel): boolean {
-    return this.holds.hasGroups && this.entries.stampOf(channel.at(0)!) >= this.holds.untrimmedFrom(channel);
+    return this.holds.mayDelayTrimming && this.entries.stampOf(channel.at(0)!) >= this.holds.untrimmedFrom(channel);
   }
 
   #exceeds(channel: Channel, limits: KeptLimits): boolean {

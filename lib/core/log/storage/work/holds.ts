@@ -32,6 +32,7 @@ export class Holds {
   /** Channels with the same groups share one object. */
   readonly #shared = new Map<string, ChannelGroups>();
   #epoch = 0;
+  #areIncomplete = false;
   #onAdded: ((backlog: GroupBacklog) => void) | null = null;
   #newlyHeldFrom = Number.POSITIVE_INFINITY;
 
@@ -51,6 +52,16 @@ export class Holds {
 
   get hasGroups(): boolean {
     return this.#backlogs.size > 0;
+  }
+
+  /** While holds may be missing, any channel may belong to a group, so none is trimmed. */
+  setIncomplete(areIncomplete: boolean): void {
+    this.#areIncomplete = areIncomplete;
+  }
+
+  /** False if `untrimmedFrom` is infinite for every channel. */
+  get mayDelayTrimming(): boolean {
+    return this.hasGroups || this.#areIncomplete;
   }
 
   /** It rises when a group is added or deleted, or changes its mode. */
@@ -143,9 +154,12 @@ export class Holds {
     return from;
   }
 
-  /** The channel's limits do not apply from this stamp on. It is `keptFrom`, except around a node's failure. */
+  /**
+   * The channel's limits do not apply from this stamp on. It is `keptFrom`, except around a node's failure and while
+   * holds may be missing.
+   */
   untrimmedFrom(channel: Channel): number {
-    let from = Number.POSITIVE_INFINITY;
+    let from = this.#areIncomplete ? 0 : Number.POSITIVE_INFINITY;
     for (const backlog of this.of(channel))
       if (backlog.isKept) from = Math.min(from, backlog.untrimmedFrom(channel.slot.number));
     return Math.max(from, channel.clearedStamp);
