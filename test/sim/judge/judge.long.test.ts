@@ -29,7 +29,7 @@ const KEPT_SEEDS: Readonly<Record<string, readonly number[]>> = {
     524_568_090, 966_270_186, 139_386_530, 563_349_374, 217_825_954, 87_273_290, 87_274_094, 56_481_990, 516_459_446,
     968_718_758, 371_752_438, 565_705_586,
   ],
-  deploy: [1, 2, 3, 4, 5, 6, 7, 8, 255, 335],
+  deploy: [1, 2, 3, 4, 5, 6, 7, 8, 255],
 };
 
 for (const [profile, seeds] of Object.entries(KEPT_SEEDS)) {

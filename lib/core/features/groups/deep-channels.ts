@@ -43,9 +43,7 @@ export class DeepChannels {
     for (const [channel, cursor] of this.#ledger.deferred) {
       const limit = this.#reads.has(channel) ? 0 : this.#refillSizeOf(channel, cursor);
       if (limit === 0) continue;
-      // `also` marks the read as a group's (`Selection.isOfGroup`), and adds no channel here
-      const choice = { ...only(channel), also: channel };
-      const query = { choice, after: formatPlace(cursor), limit, waitMs: 0, isSoleReader: true };
+      const query = { choice: only(channel), after: formatPlace(cursor), limit, waitMs: 0, isSoleReader: true };
       const deletions: PatternItem[] = [];
       const cancel = this.#patterns.reads.read(query, (result) => {
         this.#reads.delete(channel);

@@ -207,7 +207,7 @@ export class GroupLedger {
       if (cursor !== undefined && comparePlaces(item, cursor) > 0) continue;
       const isNew = isLoaded || comparePlaces(item, this.#handedOutUpTo) > 0;
       const record = isNew ? UNTRIED : this.#takeRecordOf(item);
-      if (record === undefined || (isNew && this.#isDuplicateOfOpen(item))) continue;
+      if (record === undefined) continue;
       if (isForWorkers) this.#addTask(item, record);
       // a leased value that was deleted meanwhile is read again as the removal of its key, which is not work
       else if (record.lease !== null) this.#addPlaceholder(item, item.channel, record);
@@ -223,18 +223,6 @@ export class GroupLedger {
    */
   #isForWorkers(item: PatternItem): boolean {
     return (item.gap !== undefined || isWork(fieldsOf(item)!)) && !hasPassedThrough(item, this.#deadLetterChannel);
-  }
-
-  /** A group also reads some duplicates (`isHiddenFrom`), which it does not need while it has the original. */
-  #isDuplicateOfOpen(item: PatternItem): boolean {
-    const duplicate = fieldsOf(item);
-    if (!duplicate?.isDuplicate || !isWork(duplicate)) return false;
-    const { deletedAs: id, user } = duplicate;
-    const isOriginal = (task: Task): boolean => {
-      const entry = fieldsOf(task.item);
-      return !task.isGone && entry?.deletedAs === id && entry.isOfUser(user);
-    };
-    return this.#queues.get(item.channel)?.tasks.some(isOriginal) ?? false;
   }
 
   /** Stands in for a leased message that is gone. */
@@ -393,8 +381,7 @@ export class GroupLedger {
     const taken = items.filter(isSkipped).slice(0, this.refillSizeOf(channel));
     for (const item of taken) {
       if (isGapOnReread(item)) this.#addTask({ ...item, channel }, UNTRIED);
-      else if (item.gap === undefined && this.#isForWorkers(item) && !this.#isDuplicateOfOpen(item))
-        this.#addTask(item, UNTRIED);
+      else if (item.gap === undefined && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
     }
     this.#tasks.sort(byPlace);
     for (const item of items) if (fieldsOf(item)?.isDeletion) this.#dropClearedGaps(item);

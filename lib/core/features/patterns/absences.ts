@@ -169,9 +169,8 @@ export class Absences {
   /**
    * If readers advanced while this node was absent, the witnesses have to recognise its late entries. Adds a gap if
    * they might not, because a witness is gone, has lost its closed stamps, or may no longer hold the slots.
-   * Returns whether it has added one.
    */
-  checkOwnReturn(owners: readonly NodeId[]): boolean {
+  checkOwnReturn(owners: readonly NodeId[]): void {
     const { self } = this.#parts;
     const notes = this.#notes;
     const failedAt = this.#lastFailureOf(self);
@@ -181,7 +180,7 @@ export class Absences {
     );
     const checkedUpTo = notes.stampOf({ kind: 'back', node: self });
     notes.raise({ kind: 'back', node: self }, Math.max(failedAt, passedAt));
-    if (passedAt <= checkedUpTo) return false;
+    if (passedAt <= checkedUpTo) return;
     const failedToo = this.#failedAt(failedAt);
     const witnesses = owners.filter((id) => !failedToo.includes(id));
     const isNamedBy = (names: readonly string[]): boolean =>
@@ -191,7 +190,7 @@ export class Absences {
     // If a witness is returning too, both sides of a partition had readers. Unlike `#partitioned`, notes survive a restart.
     const isReturningToo = (node: NodeId): boolean =>
       notes.stampOf({ kind: 'passed', node }) > notes.stampOf({ kind: 'back', node });
-    return notes.addGapIfNeeded({
+    notes.addGapIfNeeded({
       type: 'own-return',
       hasServedApart: this.#aloneUpTo > Math.min(failedAt, passedAt) || witnesses.some(isReturningToo),
       hasWitnesses: haveJournals || isNamedBy(witnesses.map((id) => this.#processOf(id))),

@@ -7,7 +7,7 @@ import { NodeQueue } from '../../cluster/table/node-queue.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 import { COST } from '../../runtime/slices.js';
-import { bytesOfItem, isHiddenFrom, RANKS, storedItem } from './items.js';
+import { bytesOfItem, RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const PAGE_BYTES = 1024 * 1024;
@@ -45,15 +45,13 @@ interface Cursor {
 export class PatternBacklog {
   readonly upTo: number;
   readonly #store: ChannelStore;
-  readonly #selection: Selection;
   readonly #cursors: Cursor[] = [];
   /** Indexes into `#cursors`, by the stamp of the next item. Invariant: the real stamp is never lower than the queued one. */
   readonly #heap = new NodeQueue();
   #gapsUpTo = 0;
 
-  constructor(store: ChannelStore, selection: Selection, upTo: number) {
+  constructor(store: ChannelStore, upTo: number) {
     this.#store = store;
-    this.#selection = selection;
     this.upTo = upTo;
   }
 
@@ -63,8 +61,8 @@ export class PatternBacklog {
   }
 
   /** Call it once, before `read`. */
-  find(after: number): Generator<number, void> {
-    return visitChannels(this.#store, this.#selection, after, (channel) => {
+  find(selection: Selection, after: number): Generator<number, void> {
+    return visitChannels(this.#store, selection, after, (channel) => {
       this.#cursors.push({ channel, readUpTo: after, entryIndex: 0 });
       this.#enqueue(this.#cursors.length - 1);
     });
@@ -153,8 +151,7 @@ export class PatternBacklog {
     let bytes = 0;
     while (this.#stampAt(channel, cursor.entryIndex) === stamp) {
       const address = channel.at(cursor.entryIndex++)!;
-      if (isHiddenFrom(this.#selection, store, channel, address)) continue;
-      const item = storedItem(store, channel, address, { stamp, rank });
+      const item = store.entries.at(address).isDuplicate ? null : storedItem(store, channel, address, { stamp, rank });
       if (item === null) continue;
       items.push(item);
       bytes += bytesOfItem(item);

@@ -13,7 +13,6 @@ import { LateEntries } from './late-entries.js';
 import type { NoteParts } from './parts.js';
 import type { PatternRequests } from './requests.js';
 import { Rollbacks } from './rollbacks.js';
-import { StrandedJobs } from './stranded-jobs.js';
 
 export class StampCloser {
   readonly late: LateEntries;
@@ -21,7 +20,6 @@ export class StampCloser {
   readonly #parts: NoteParts;
   readonly #requests: PatternRequests;
   readonly #absences: Absences;
-  readonly #strandedJobs: StrandedJobs;
   readonly #recheck: Timer;
   /** The table or the notes have changed since the last `#check`. */
   #needsCheck = true;
@@ -36,7 +34,6 @@ export class StampCloser {
     this.late = new LateEntries(parts, requests);
     this.rollbacks = new Rollbacks(parts);
     this.#absences = new Absences(parts);
-    this.#strandedJobs = new StrandedJobs(parts);
     this.#recheck = parts.timers.create(() => {
       this.#needsCheck = true;
     });
@@ -47,7 +44,6 @@ export class StampCloser {
     const closedUpTo = this.rollbacks.onRestored();
     this.late.adoptNotes();
     this.#absences.onRestored();
-    this.#strandedJobs.onRestored(closedUpTo);
     this.#failedBeforeRestart = this.#absences.lastFailed;
     if (this.#failedBeforeRestart.length > 0) this.#parts.channels.store.closed.assumeClosed(closedUpTo);
   }
@@ -89,7 +85,6 @@ export class StampCloser {
     this.late.onRead();
     const closed = this.#parts.channels.closeStamps(stamp, now);
     this.rollbacks.onClosed(closed);
-    this.#strandedJobs.onClosed(closed, now);
     return closed;
   }
 
@@ -101,9 +96,8 @@ export class StampCloser {
     if (channels.copies.refusesPublishes && !isRead) return this.#absences.onOutage();
     if (this.rollbacks.isStarting) this.rollbacks.check(owners, now);
     if (this.rollbacks.isStarting) return void this.#recheck.setAt(now + RETRY_MS);
-    if (this.#absences.checkOwnReturn(owners)) this.#strandedJobs.onReturn();
+    this.#absences.checkOwnReturn(owners);
     if (!this.#hasClosedUnderTable) this.#closeFirstStamp(owners, now);
-    this.#strandedJobs.placeIfDue(owners, now);
   }
 
   /**

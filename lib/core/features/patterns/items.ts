@@ -5,7 +5,6 @@ import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
-import type { Selection } from './selection.js';
 
 /** The heap bytes of an item beyond those of its entry, including the message object that its readers share. */
 const ITEM_BYTES = 400;
@@ -38,25 +37,6 @@ export function storedItem(
 ): PatternItem | null {
   const entry = store.entryAt(channel, address);
   return entry.isErased && entry.tagged?.key === undefined ? null : entryItem(stamp, rank, channel.name, entry);
-}
-
-/** Whether the readers of this selection skip the entry, because it is a duplicate. */
-export function isHiddenFrom(selection: Selection, store: ChannelStore, channel: Channel, address: number): boolean {
-  return store.entries.at(address).isDuplicate && !(selection.isOfGroup && isJobOfTwoOwners(store, channel, address));
-}
-
-/**
- * Whether another owner has stored this job too. A group may then have passed the original's place before the original
- * arrived, so that the duplicate is its only chance to get the job.
- */
-function isJobOfTwoOwners(store: ChannelStore, channel: Channel, address: number): boolean {
-  const duplicate = store.entries.at(address);
-  if (!isWork(duplicate)) return false;
-  const { log } = duplicate;
-  return channel.otherEntriesOf(address).some((other) => {
-    const entry = store.entryAt(channel, other);
-    return !entry.isErased && !entry.isOfLog(log);
-  });
 }
 
 /** The fields of the item's entry, valid until the next call; undefined for a gap. */

@@ -24,7 +24,7 @@ import type { Selection } from './selection.js';
 /** All owners together write about this many `placed` notes. */
 const NOTES_MAX = 400;
 /** Beyond this number, the oldest become one gap for all channels. */
-export const RECORDS_MAX = 10_000;
+const RECORDS_MAX = 10_000;
 /**
  * Losses in a channel within this time share one gap. That is safe because a failover takes far longer, so no reader
  * can pass the gap without asking this node.

@@ -11,7 +11,7 @@ import type { Channels } from '../../log/channels.js';
 import type { Channel } from '../../log/storage/channel.js';
 import { COST } from '../../runtime/slices.js';
 import { visitChannels } from './backlog.js';
-import { bytesOfItem, isHiddenFrom, RANKS, slotOfPlace, storedItem } from './items.js';
+import { bytesOfItem, RANKS, slotOfPlace, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const BYTES_MAX = 4 * 1024 * 1024;
@@ -20,7 +20,6 @@ const bytesOf = (items: readonly PatternItem[]): number => items.reduce((sum, it
 
 export class ScanBuffer {
   readonly #channels: Channels;
-  readonly #selection: Selection;
   /** Invariant: `#items` has all delivered items above this stamp, except in gained slots. While it is null, nothing is buffered. */
   #after: number | null = null;
   #items: PatternItem[] = [];
@@ -33,8 +32,7 @@ export class ScanBuffer {
   readonly #ofGained = new Map<string, PatternItem[]>();
   #bytes = 0;
 
-  constructor(channels: Channels, selection: Selection) {
-    this.#selection = selection;
+  constructor(channels: Channels) {
     this.#channels = channels;
   }
 
@@ -94,9 +92,9 @@ export class ScanBuffer {
   }
 
   /** Adds the history of the gained slots. Call it once all channels are readable. It is safe to abandon it and start again. */
-  *fill(): Generator<number, void> {
+  *fill(selection: Selection): Generator<number, void> {
     const gained: Channel[] = [];
-    yield* visitChannels(this.#channels.store, this.#selection, this.#after!, (channel) => {
+    yield* visitChannels(this.#channels.store, selection, this.#after!, (channel) => {
       if (this.#isGained(channel.slot.number)) gained.push(channel);
     });
     for (const channel of gained) {
@@ -129,9 +127,9 @@ export class ScanBuffer {
     this.#addBytes(bytesOf(items) - bytesOf(earlier));
     for (let i = store.entries.indexOfStamp(channel, after + 1); i < channel.length && this.#after !== null; i++) {
       const address = channel.at(i)!;
-      if (isHiddenFrom(this.#selection, store, channel, address) || !store.entries.isDelivered(channel, address))
-        continue;
-      const item = storedItem(store, channel, address, { stamp: store.entries.stampOf(address), rank });
+      const { stamp, isDuplicate } = store.entries.at(address);
+      if (isDuplicate || !store.entries.isDelivered(channel, address)) continue;
+      const item = storedItem(store, channel, address, { stamp, rank });
       if (item === null) continue;
       items.push(item);
       this.#addBytes(bytesOfItem(item));

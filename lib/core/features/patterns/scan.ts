@@ -38,7 +38,7 @@ export class PatternScan {
   constructor(channels: Channels, late: LateEntries, selection: Selection, after: number) {
     this.#channels = channels;
     this.#late = late;
-    this.#buffer = new ScanBuffer(channels, selection);
+    this.#buffer = new ScanBuffer(channels);
     this.selection = selection;
     this.#sentUpTo = after;
   }
@@ -91,9 +91,8 @@ export class PatternScan {
     let storedDeletions: PatternItem[] = [];
     const isAllBuffered = this.#buffer.after !== null && this.#buffer.after <= after;
     if (limit > 0 && this.#backlog === null && !isAllBuffered) {
-      const backlogUpTo = Math.min(closed, this.#buffer.after ?? closed);
-      this.#backlog = new PatternBacklog(this.#channels.store, this.selection, backlogUpTo);
-      yield* this.#backlog.find(after);
+      this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#buffer.after ?? closed));
+      yield* this.#backlog.find(this.selection, after);
       // copies serve late entries too, and may not have received their deletions yet
       if (this.#late.hasAnyAfter(after)) storedDeletions = yield* this.#backlog.newestDeletions();
     }
@@ -110,7 +109,7 @@ export class PatternScan {
   *#completeBuffer(now: number): Generator<number, void> {
     const buffer = this.#buffer;
     if (buffer.needsFill) {
-      yield* buffer.fill();
+      yield* buffer.fill(this.selection);
       // the buffer cannot report evicted channels, so fall back to reading the whole history
       if (this.#evictedUpTo(now) > (buffer.after ?? 0)) buffer.clear();
     }

@@ -21,11 +21,6 @@ export class Selection {
     this.#textsBetweenStars = this.pattern.split('*');
   }
 
-  /** Only a group reads a further channel, which is its retry channel. */
-  get isOfGroup(): boolean {
-    return this.choice.also !== undefined;
-  }
-
   /** The pattern, or the first name. */
   get pattern(): string {
     return this.choice.names[0] ?? '';
