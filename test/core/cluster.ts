@@ -40,6 +40,8 @@ export interface TestNode {
   readonly sockets: Set<OpenSocket>;
   /** The last that it has reported. */
   drainProgress?: DrainProgress;
+  /** Set by tests: the app has an open request, so a drain does not end. */
+  isAppBusy?: boolean;
   needsFlush: boolean;
 }
 
@@ -435,6 +437,7 @@ export class TestCluster {
       nodeIdOf: idOfKey,
       wallNow: () => this.wallNow,
       idleMs: () => this.idleMs,
+      isAppBusy: () => self().isAppBusy === true,
       onStateChange: (state) => void this.nodes[index]?.states.push(state),
       onDrainProgress: (progress) => {
         self().drainProgress = progress;

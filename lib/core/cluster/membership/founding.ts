@@ -14,10 +14,11 @@
  * - Seeds that reject it belong to a running cluster. Unless they are a minority, a second cluster needs `--bootstrap`.
  * - A seed runs a release that cannot work with this one. Two clusters would then share the same clients and never merge.
  * - The node has left its cluster, so its history may be outdated. It waits for the members that stayed, or for `--bootstrap`.
+ * - A member that was stopped together with it is not back. It waits for at most `LEAVING_WAIT_MS`, unless it has `--bootstrap`.
  */
 import type { MemberRecord } from '../../../wire/peer/membership.js';
 import type { Gossip } from './gossip.js';
-import { expectedMembers, expectsNoOthers, type SavedMembership } from './memory.js';
+import { expectedMembers, expectsNoOthers, leavingMembers, type SavedMembership } from './memory.js';
 import type { MembershipOptions } from './options.js';
 import type { DialFailure } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
@@ -26,6 +27,8 @@ import type { MemberEntry, MembershipView } from './view.js';
 const SEARCH_MS = 3_000;
 /** How long a group that is not a majority waits to become one. */
 const MAJORITY_WAIT_MS = 15_000;
+/** How long a node waits for the members that were stopped together with it. They may have been stopped for good. */
+const LEAVING_WAIT_MS = 10_000;
 
 const NOTHING_SAVED: SavedMembership = { members: [], hasLeft: false };
 
@@ -42,6 +45,7 @@ export class Founding {
   readonly #parts: FoundingParts;
   readonly #saved: SavedMembership;
   readonly #expected: readonly MemberRecord[];
+  readonly #expectsNoOthers: boolean;
   readonly #bootstrap: boolean;
   /** A group may start a cluster only if its size has not changed for this long, twice the normal time for an answer. */
   readonly #quietMs: number;
@@ -60,6 +64,7 @@ export class Founding {
     this.#parts = parts;
     this.#saved = options.savedMembership ?? NOTHING_SAVED;
     this.#expected = expectedMembers(this.#saved);
+    this.#expectsNoOthers = expectsNoOthers(options.seeds, this.#saved);
     this.#bootstrap = options.bootstrap ?? false;
     this.#quietMs = 2 * options.timing.probeTimeoutMs;
     this.#seedCount = options.seeds.length + (options.omitsOwnSeed ? 1 : 0);
@@ -94,13 +99,15 @@ export class Founding {
     if (size !== this.#liveCount) this.#countChangedAt = now;
     this.#liveCount = size;
     if (this.#countSeeds('incompatible') > 0 || this.#mayHaveOutdatedHistory) return false;
+    if (size > 1) this.#firstPeerMetAt ??= now;
+    if (this.#awaitsLeavingMembers(now)) return false;
+    if (this.#expectsNoOthers) return size === 1 || agreedAt !== undefined;
     if (size === 1) return this.#mayStartAlone(now);
-    this.#firstPeerMetAt ??= now;
     const isViewStable =
       agreedAt !== undefined && agreedAt >= this.#countChangedAt && now - this.#countChangedAt >= this.#quietMs;
     if (!isViewStable) return false;
     if (this.#isRejected) return this.#bootstrap && now - this.#startedAt >= SEARCH_MS;
-    return size * 2 > this.#expectedCount || now - this.#firstPeerMetAt >= MAJORITY_WAIT_MS;
+    return size * 2 > this.#expectedCount || now - this.#firstPeerMetAt! >= MAJORITY_WAIT_MS;
   }
 
   /**
@@ -121,7 +128,6 @@ export class Founding {
   }
 
   #mayStartAlone(now: number): boolean {
-    if (expectsNoOthers([...this.#seeds.keys()], this.#saved)) return true;
     if (now - this.#startedAt < SEARCH_MS) return false;
     return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);
   }
@@ -143,6 +149,12 @@ export class Founding {
   get #mayHaveOutdatedHistory(): boolean {
     if (!this.#saved.hasLeft || this.#bootstrap) return false;
     return this.#expected.some(({ id }) => !this.#parts.view.get(id)?.live);
+  }
+
+  /** The member that stopped last may have acknowledged writes alone, which a cluster without it would contradict. */
+  #awaitsLeavingMembers(now: number): boolean {
+    if (this.#bootstrap || now - this.#startedAt >= LEAVING_WAIT_MS) return false;
+    return leavingMembers(this.#saved).some(({ id }) => !this.#parts.view.get(id)?.live);
   }
 
   #countSeeds(state: SeedState): number {

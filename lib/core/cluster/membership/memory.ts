@@ -12,13 +12,13 @@ import { countMachines, isLive, type Member } from './types.js';
 const MAGIC = 'halod members 1';
 
 export interface SavedMembership {
-  /** Members whose record says `draining` are not expected back, but may hold history that this node lacks. */
+  /** Members whose record says `draining` may never come back, but may hold history that this node lacks. */
   readonly members: readonly MemberRecord[];
   /** This node left the cluster before it stopped. If members stayed, they may have newer history than this node. */
   readonly hasLeft: boolean;
 }
 
-/** The members for which a node waits after its restart. */
+/** The members that count towards the majority which a node needs after its restart. */
 export function expectedMembers(saved: SavedMembership | null): readonly MemberRecord[] {
   return saved?.members.filter(({ state }) => state !== 'draining') ?? [];
 }
@@ -88,7 +88,7 @@ export class MemberMemory {
   takeChange(members: readonly Member[], hasLeft: boolean): SavedMembership | null {
     const records = members.map((member) => this.#joinedRecordOf(member));
     const staying = records.filter(({ id, state }) => id !== this.#self && state === 'alive');
-    const saved = this.#withLeaving({ members: staying, hasLeft });
+    const saved = this.#withLeaving({ members: staying, hasLeft }, members);
     const text = `${saved.hasLeft} ${saved.members.map((m) => `${m.id} ${m.generation} ${m.url} ${m.state}`).join()}`;
     if (text === this.#lastStoredText) return null;
     this.#lastStoredText = text;
@@ -96,11 +96,14 @@ export class MemberMemory {
   }
 
   /** Adds the leaving members if they may hold history that this node lacks. It then counts as stopped with them, not as having left. */
-  #withLeaving(staying: SavedMembership): SavedMembership {
-    const members = [...staying.members, ...this.#leaving.values()];
-    const holdsAllSlots = members.length < this.#copies;
+  #withLeaving(staying: SavedMembership, members: readonly Member[]): SavedMembership {
     const hasHandedOver = staying.hasLeft && staying.members.length > 0;
-    return holdsAllSlots || hasHandedOver ? staying : { members, hasLeft: false };
+    if (hasHandedOver) return staying;
+    const holdsAllSlots = staying.members.length + this.#leaving.size < this.#copies;
+    // even a node that holds all slots lacks what a member acknowledges after this node has stopped
+    const isRunning = (id: NodeId): boolean => members.some((member) => member.id === id && isLive(member));
+    const leaving = [...this.#leaving.values()].filter(({ id }) => !holdsAllSlots || isRunning(id));
+    return leaving.length === 0 ? staying : { members: [...staying.members, ...leaving], hasLeft: false };
   }
 }
 

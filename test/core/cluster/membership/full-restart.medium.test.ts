@@ -1,0 +1,87 @@
+/** All nodes are stopped together, but one runs longer than the others, and acknowledges writes alone. */
+
+import test from 'ava';
+import { TestCluster, type TestNode } from '../../cluster.js';
+
+const SEATS = ['seat:1', 'seat:2', 'seat:3', 'seat:4'];
+
+function clusterOf(count: number): TestCluster {
+  const cluster = new TestCluster();
+  cluster.hasDisks = true;
+  cluster.startAll(count);
+  return cluster;
+}
+
+/** The distinct outcomes of claiming all seats. */
+function claimSeats(cluster: TestCluster, node: TestNode, name: string): string[] {
+  const fields = { key: 'holder', ifAbsent: true } as const;
+  const sent = SEATS.map((seat) => cluster.publish(node, seat, name, undefined, undefined, fields));
+  cluster.runUntil(() => sent.every(({ result }) => result !== undefined), 30_000);
+  return [...new Set(sent.map(({ result }) => (result!.ok ? 'won' : result!.code)))];
+}
+
+function awaitExit(cluster: TestCluster, nodes: readonly TestNode[]): void {
+  cluster.runUntil(() => nodes.every(({ core }) => core.state === 'left'), 20_000);
+  for (const node of nodes) cluster.kill(node);
+}
+
+/** Stops all nodes. Returns the outcomes of the claims that `last` takes after the others have exited. */
+function stopAll(cluster: TestCluster, last: TestNode): string[] {
+  last.isAppBusy = true;
+  for (const { core } of cluster.nodes) core.drain(cluster.now);
+  awaitExit(
+    cluster,
+    cluster.nodes.filter((node) => node !== last),
+  );
+  const outcomes = claimSeats(cluster, last, 'alice');
+  last.isAppBusy = false;
+  awaitExit(cluster, [last]);
+  return outcomes;
+}
+
+function awaitServing(cluster: TestCluster, nodes: readonly TestNode[], limitMs: number): void {
+  cluster.runUntil(() => nodes.every(({ core }) => core.state === 'serving'), limitMs);
+}
+
+for (const count of [2, 3, 5]) {
+  test(`a claim keeps its winner if the last of ${count} nodes to stop returns eight seconds after the others`, (t) => {
+    const cluster = clusterOf(count);
+    const last = cluster.nodes.at(-1)!;
+    t.deepEqual(stopAll(cluster, last), ['won']);
+    const early = cluster.nodes.slice(0, -1).map((node) => cluster.restart(node));
+    cluster.run(8_000);
+    t.false(early.some(({ core }) => core.state === 'serving'));
+    cluster.restart(last);
+    awaitServing(cluster, early.slice(0, 1), 1_000);
+    t.deepEqual(claimSeats(cluster, early[0]!, 'bob'), ['exists']);
+  });
+
+  test(`${count} nodes that start together do not wait`, (t) => {
+    const cluster = clusterOf(count);
+    stopAll(cluster, cluster.nodes.at(-1)!);
+    const nodes = cluster.nodes.map((node) => cluster.restart(node));
+    awaitServing(cluster, nodes, 2_000);
+    t.deepEqual(claimSeats(cluster, nodes[0]!, 'bob'), ['exists']);
+    t.deepEqual(
+      nodes.flatMap(({ warnings }) => warnings),
+      [],
+    );
+  });
+}
+
+for (const count of [1, 2])
+  test(`a restart of only ${count} of three nodes accepts writes after ten seconds`, (t) => {
+    const cluster = clusterOf(3);
+    stopAll(cluster, cluster.nodes[2]!);
+    const nodes = cluster.nodes.slice(0, count).map((node) => cluster.restart(node));
+    awaitServing(cluster, nodes, 11_000);
+    t.deepEqual(claimSeats(cluster, nodes[0]!, 'bob'), ['won']);
+  });
+
+test('the last of three nodes to stop serves at once, because it has all the history', (t) => {
+  const cluster = clusterOf(3);
+  stopAll(cluster, cluster.nodes[0]!);
+  const node = cluster.restart(cluster.nodes[0]!);
+  t.is(node.core.state, 'serving');
+  t.deepEqual(claimSeats(cluster, node, 'bob'), ['exists']);
+});
