@@ -3,7 +3,9 @@
  * are handled in order. Each running lane takes one of the pool's `concurrency` slots (unrelated to the cluster's hash
  * slots). Messages that cannot start soon are returned to the group, so that other workers can take them.
  */
+
 import { HalodError } from '../base/errors.js';
+import { isPromise } from '../base/is-promise.js';
 import type { WorkContext, WorkHandler } from '../wire/client/groups.js';
 import type { WireMessage } from '../wire/messages.js';
 import type { GroupLink } from './group-link.js';
@@ -184,7 +186,7 @@ export class HandlerPool {
       lane.job = { index, context: new JobContext(attempts?.[index] ?? 1) };
       try {
         const result = handler(messages[index]!, lane.job.context) as PromiseLike<unknown> | undefined;
-        if (typeof result?.then === 'function') await result;
+        if (isPromise(result)) await result;
         // an aborted job does not count as done, because its handler may have returned early
         if (lane.job !== null) lane.batch.settle('done', index);
       } catch (error) {
