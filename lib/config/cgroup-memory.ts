@@ -11,16 +11,18 @@ const ROOT = '/sys/fs/cgroup';
 export function inheritedMemoryLimit(read: (path: string) => string = readOrEmpty): number {
   const groups = read('/proc/self/cgroup');
   const ofVersion1 = /^\d+:memory:(.*)/m.exec(groups)?.[1];
-  // a container's own group is mounted at the root, where the walk ends
-  const limits =
-    ofVersion1 === undefined
-      ? withAncestors(/^0::(.*)/m.exec(groups)?.[1]).map((group) => read(`${ROOT}${group}/memory.max`))
-      : withAncestors(ofVersion1).map((group) => hierarchicalLimitIn(read(`${ROOT}/memory${group}/memory.stat`)));
+  if (ofVersion1 !== undefined) return hierarchicalLimitOf(ofVersion1, read);
+  const limits = withAncestors(/^0::(.*)/m.exec(groups)?.[1]).map((group) => read(`${ROOT}${group}/memory.max`));
   return Math.min(...limits.map((text) => Number(text) || Number.POSITIVE_INFINITY));
 }
 
-function hierarchicalLimitIn(stat: string): string {
-  return /^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1] ?? '';
+/** Version 1 reports a limit that includes those of the ancestors. In a container, the own group is mounted at the root. */
+function hierarchicalLimitOf(ownGroup: string, read: (path: string) => string): number {
+  for (const group of withAncestors(ownGroup)) {
+    const limit = /^hierarchical_memory_limit (\d+)/m.exec(read(`${ROOT}/memory${group}/memory.stat`))?.[1];
+    if (limit !== undefined) return Number(limit);
+  }
+  return Number.POSITIVE_INFINITY;
 }
 
 function withAncestors(group: string | undefined): string[] {
