@@ -47,7 +47,7 @@ export class LedgerWriter<Call> {
     return this.#storage.isOwned && this.#storage.version === this.#version;
   }
 
-  /** This node has written the group's settings, which is no sign of another writer. */
+  /** Writing the group's settings changes the version too, which must not be mistaken for a write by another node. */
   onSettingsWritten(): void {
     this.#version = this.#storage.version;
   }

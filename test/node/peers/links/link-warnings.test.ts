@@ -95,7 +95,7 @@ test('a node with a loopback URL warns when it links with a node on another mach
   t.deepEqual(urlWarnings('http://10.0.0.7:7400', 'http://10.0.0.5:7400'), []);
 });
 
-test('a loopback URL is no warning if the other node may be on the same machine', (t) => {
+test('a loopback URL causes no warning if the other node may be on the same machine', (t) => {
   for (const host of ['127.0.0.1', '127.0.0.2', '[::1]', 'localhost', '10.0.0.7', '0.0.0.0', 'laptop', 'not a host'])
     t.deepEqual(urlWarnings('http://127.0.0.1:7400', `http://${host}:7401`), [], host);
 });
