@@ -1,7 +1,6 @@
 /**
- * The two decisions of a deploy: when a new node may report that it is ready, and when a failed node is gone for good. Both
- * wait until every owner has confirmed that its entries have the copies that the current table asks for. See
- * docs/design/deploys.md.
+ * The decisions of a deploy: when a new node may take its slots, when it may report that it is ready, and when a failed node is
+ * gone for good. Each waits for a confirmation from every owner under the current table. See docs/design/deploys.md.
  */
 
 import { HalodError } from '../base/errors.js';
@@ -15,6 +14,8 @@ import type { Handover } from './log/replication/handover.js';
 import type { Timer } from './runtime/timer-queue.js';
 
 const ASK_INTERVAL_MS = 100;
+/** A new node takes its slots after this time anyway. That is long enough to notice a silent failure with the timing `wan`. */
+const JOIN_WAIT_MS_MAX = 30_000;
 /** A new node becomes ready after this time anyway, because the deploy may be meant to repair the cluster. */
 const READY_WAIT_MS_MAX = 60_000;
 /** The log suggests `halod forget` once members have been failed for this long. */
@@ -31,6 +32,7 @@ export class Deploys {
   /** The owners that have confirmed their copies under the current table. */
   readonly #confirmed = new Set<NodeId>();
   #nextAskAt = 0;
+  #joinDeadline: number | null = null;
   #readyDeadline: number | null = null;
   /** When this node became ready, its deployment had a copy of every acknowledged entry. */
   #isComplete = false;
@@ -90,17 +92,27 @@ export class Deploys {
     // the newcomer could not tell a suspect that then fails from a predecessor behind a partition
     if (m.isJoining && membership.members().some((member) => member.state === 'suspect' && this.#isSuccessor(member)))
       return;
-    if (this.#hasAllCopies(now)) network.sendRouting(from, { type: 'copies-done', iteration });
+    // copies do not matter to a newcomer that has no slots yet, and this node may need the newcomer to restore them
+    const hasNoSlots = m.isJoining && !placement.listsAsLive(from);
+    if (hasNoSlots || this.#hasAllCopies(now)) network.sendRouting(from, { type: 'copies-done', iteration });
+  }
+
+  /**
+   * Whether this joiner may announce that it is alive. The owners first get the chance to forget the members that are missing.
+   * Otherwise the nodes of failed deploys would add up, until the running deployment is too small to forget any of them.
+   */
+  mayTakeSlots(now: number): boolean {
+    if (!this.#isDeploy || this.#parts.placement.table.members.every(({ live }) => live)) return true;
+    this.#joinDeadline ??= now + JOIN_WAIT_MS_MAX;
+    return this.#pollOwners({ isJoining: true }, now) || now >= this.#joinDeadline;
   }
 
   /** Whether the nodes of other deployments may now be killed. A joiner calls it repeatedly, once it has announced that it is alive. */
   isReady(now: number): boolean {
-    const { membership, ports } = this.#parts;
-    const isDeploy = membership.members().some((member) => isLive(member) && !this.#isInOwnDeployment(member));
-    this.#isComplete = !isDeploy || this.#pollOwners({ isJoining: true }, now);
+    this.#isComplete = !this.#isDeploy || this.#pollOwners({ isJoining: true }, now);
     this.#readyDeadline ??= now + READY_WAIT_MS_MAX;
     if (this.#isComplete || now < this.#readyDeadline) return this.#isComplete;
-    ports.warn?.(
+    this.#parts.ports.warn?.(
       `this deployment may still lack messages of the nodes ${this.#unconfirmedOwners().join(', ')}; ` +
         'check their links, and let the old nodes drain instead of killing them',
     );
@@ -173,6 +185,10 @@ export class Deploys {
   get #isOnlyOwner(): boolean {
     const { self, placement } = this.#parts;
     return placement.owners().length === 1 && placement.listsAsLive(self);
+  }
+
+  get #isDeploy(): boolean {
+    return this.#parts.membership.members().some((member) => isLive(member) && !this.#isInOwnDeployment(member));
   }
 
   get #hasSuccessor(): boolean {

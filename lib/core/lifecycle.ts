@@ -39,7 +39,7 @@ const STALLED_SHARE = 0.9;
 type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
 
 interface LifecycleParts extends DeliveryParts {
-  readonly deploys: Pick<Deploys, 'isReady'>;
+  readonly deploys: Pick<Deploys, 'mayTakeSlots' | 'isReady'>;
   readonly groupCalls: GroupCalls;
   readonly handover: Handover;
   readonly repairs: Pick<Repairs, 'repairBeforeJoin'>;
@@ -123,7 +123,7 @@ export class Lifecycle {
     this.#prepareDeadline ??= now + LIFECYCLE_TIMES.prepareMs;
     this.#prepareDeadline = Math.max(this.#prepareDeadline, handover.progressAt + LIFECYCLE_TIMES.prepareMs);
     const isPrepared = handover.isPrepared && !presence.hasBacklog && !this.#awaitsRepair(now);
-    if (isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
+    if ((isPrepared || now >= this.#prepareDeadline) && this.#parts.deploys.mayTakeSlots(now)) this.#becomeAlive(now);
   }
 
   /** Until a damaged journal is repaired, the failure of any other node gives all readers a gap, so this node is not ready. */

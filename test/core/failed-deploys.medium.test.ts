@@ -3,26 +3,27 @@ import test from 'ava';
 import { leaseMsOf, TIMINGS } from '../../lib/core/cluster/membership/options.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
+type Options = Partial<typeof OPTIONS>;
 const CHANNELS = Array.from({ length: 40 }, (_, i) => `room:${i}`);
 const OPTIONS = { slots: 16, timing: TIMINGS.lan, channels: { leaseMs: leaseMsOf(TIMINGS.lan) } };
 /** A node that waits because it may itself be cut off takes 36 s. */
 const NOTICE_MS = 15_000;
 
-function clusterOf(count: number) {
+function clusterOf(count: number, options: Options = {}) {
   const cluster = new TestCluster();
-  cluster.startAll(count, { ...OPTIONS, deployment: 'v1' });
+  cluster.startAll(count, { ...OPTIONS, ...options, deployment: 'v1' });
   cluster.run(1_000);
   return { cluster, old: [...cluster.nodes] };
 }
 
-function start(cluster: TestCluster, count: number, deployment: string): TestNode[] {
+function start(cluster: TestCluster, count: number, deployment: string, options: Options = {}): TestNode[] {
   const seeds = [cluster.nodes.findIndex(({ alive }) => alive)];
-  return Array.from({ length: count }, () => cluster.start({ ...OPTIONS, seeds, deployment }));
+  return Array.from({ length: count }, () => cluster.start({ ...OPTIONS, ...options, seeds, deployment }));
 }
 
 /** Returns in the moment in which the last new node is ready. */
-function deploy(cluster: TestCluster, count: number, deployment: string): TestNode[] {
-  const fresh = start(cluster, count, deployment);
+function deploy(cluster: TestCluster, count: number, deployment: string, options: Options = {}): TestNode[] {
+  const fresh = start(cluster, count, deployment, options);
   cluster.runUntil(() => fresh.every(({ core }) => core.state === 'serving'), 30_000);
   return fresh;
 }
@@ -138,3 +139,44 @@ for (const count of [1, 3])
       t.is(publishAll(cluster, running[0]!), CHANNELS.length);
       t.deepEqual(lacking(running, 2), []);
     });
+
+for (const count of [3, 5])
+  test(`a single instance outlives deploys of ${count} nodes that vanish faster than it notices`, (t) => {
+    const options = { timing: TIMINGS.wan, channels: { leaseMs: leaseMsOf(TIMINGS.wan) } };
+    const { cluster, old } = clusterOf(1, options);
+    publishAll(cluster, old[0]!);
+    for (const label of FAILED_LABELS) {
+      const failing = start(cluster, count, label, options);
+      cluster.runUntil(() => failing.every(({ core }) => old[0]!.core.placement.listsAsLive(core.id)), 60_000);
+      t.is(old[0]!.core.placement.table.members.length, 1 + count);
+      for (const node of failing) cluster.vanish(node);
+    }
+    const fresh = deploy(cluster, 1, 'v5', options);
+    cluster.kill(old[0]!);
+    untilOnly(cluster, fresh);
+    t.is(publishAll(cluster, fresh[0]!), CHANNELS.length);
+    t.deepEqual(lacking(fresh, 2), []);
+  });
+
+test('a single instance that was too small to keep every message does not continue alone', (t) => {
+  const { cluster, old } = clusterOf(1);
+  const fresh = deploy(cluster, 6, 'v2');
+  t.is(publishAll(cluster, old[0]!), CHANNELS.length);
+  t.notDeepEqual(lacking(old, 1), []);
+  for (const node of fresh) cluster.vanish(node);
+  cluster.run(60_000);
+  t.is(publishAll(cluster, old[0]!), 0);
+});
+
+test('a new node takes its slots after 30 seconds if an owner cannot confirm its table', (t) => {
+  const { cluster, old } = clusterOf(4);
+  cluster.vanish(old.pop()!);
+  cluster.run(NOTICE_MS);
+  const [node] = start(cluster, 1, 'v2') as [TestNode];
+  cluster.cut(node, old[1]!);
+  const hasSlots = () => old[0]!.core.placement.listsAsLive(node.core.id);
+  // it first waits 15 seconds for that owner's entries
+  cluster.run(40_000);
+  t.false(hasSlots());
+  t.notThrows(() => cluster.runUntil(hasSlots, 10_000));
+});

@@ -123,7 +123,10 @@ const MESSAGES = {
   time: [63, { sentAt: uint, time: uint, echo }],
   /** The sender may be losing clients that have not left, for example because it cannot reach a live member. */
   fault: [64, {}],
-  /** Asks whether the receiver's slots have all the copies that this table requires. There is no answer until they do. */
+  /**
+   * Asks whether the receiver's slots have all the copies that this table requires. There is no answer until they do.
+   * A joiner that is not in the table yet only waits for the receiver to forget the members that have ended.
+   */
   'copies-ask': [70, { iteration, isJoining: bool }],
   'copies-done': [71, { iteration }],
   /** This version of a failed member will not return. */

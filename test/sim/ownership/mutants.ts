@@ -105,8 +105,8 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   {
     name: 'a node becomes alive before the handover is complete',
     file: 'lifecycle',
-    find: 'if (isPrepared || now >= this.#prepareDeadline)',
-    replace: 'if (true)',
+    find: 'isPrepared || now >= this.#prepareDeadline',
+    replace: 'true',
     rule: 'alive only when prepared',
     scenarios: 'single',
     runsMax: 5,
