@@ -20,7 +20,7 @@ const HOUR = 3_600 * SECOND;
 /** The time allowed for starting the node. A message that expires within it counts as expired. */
 const START_MS = 60 * SECOND;
 /** A node whose memory is nearly full begins to evict channels, and new messages need room too. */
-const MEMORY_MARGIN = 1.25;
+export const MEMORY_MARGIN = 1.25;
 /** The name of each limit in a rule of `--channels`, and as an option for all channels. */
 const OPTION_OF = { history: 'history', historyBytes: 'historyBytes', historyAge: 'historyAgeMs' } as const;
 

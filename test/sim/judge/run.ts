@@ -1,8 +1,10 @@
 /** Runs one scenario with whole nodes and real clients, records what users see, and has the model judge it. */
 
+import { MEMORY_MARGIN } from '../../../lib/cli/backup/restore-options.js';
 import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../lib/core/core.js';
 import { ruleOf } from '../../../lib/core/log/options.js';
+import { BackupContent } from '../../../lib/node/disk/backup-content.js';
 import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
@@ -68,6 +70,13 @@ export function settingsOf({ options, nodes, timing }: JudgeScenario): Settings 
   return { acks, copies, nodes, memoryBytes, limitsOf, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS };
 }
 
+/** The `--history-memory` that `halod restore` asks for. It is not rounded up to 16 MiB here, which no seed would fill. */
+function memoryToRestore(records: readonly Uint8Array[]): number {
+  const content = new BackupContent();
+  for (const record of records) content.add(record);
+  return Math.ceil(content.memoryBytes * MEMORY_MARGIN);
+}
+
 class JudgeRun {
   readonly #scenario: JudgeScenario;
   readonly #print: Print | undefined;
@@ -80,11 +89,14 @@ class JudgeRun {
   readonly #stopped = new Set<number>();
   readonly #platform: HostingPlatform;
   #newPage!: (ports: ProcessPorts) => PageProgram;
+  /** The `--history-memory` of the nodes that start from now on. */
+  #memoryBytes: number;
   #hook = { ms: 0, until: 0 };
 
   constructor(scenario: JudgeScenario, print: Print | undefined) {
     this.#scenario = scenario;
     this.#print = print;
+    this.#memoryBytes = scenario.options.historyBytesPerNode;
     this.#members = Array.from({ length: scenario.nodes }, (_, i) => i);
     const firstSpareHost = TABS_FROM + (scenario.hasOutbox ? TABS : 0);
     const world = new World({
@@ -202,7 +214,8 @@ class JudgeRun {
     const hookMs = () => (this.#world.now < this.#hook.until ? this.#hook.ms : 0);
     const seeds = deployment === undefined ? urls : [SERVICE_URLS.name];
     const journal = profile !== 'deploy' || seed % 3 === 0;
-    const settings = { slots: options.slots, channels: options, timing: TIMINGS[timing], seeds, deployment };
+    const channels = { ...options, historyBytesPerNode: this.#memoryBytes };
+    const settings = { slots: options.slots, channels, timing: TIMINGS[timing], seeds, deployment };
     return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal, log, hookMs }, ports);
   }
 
@@ -307,13 +320,15 @@ class JudgeRun {
   #rollBack(to: 'backup' | 'journals', afterMs: number, partOf: string): void {
     const world = this.#world;
     const lostFrom = this.#time;
-    const backup = importOf(this.#cores.flatMap((core) => [...core.channels.backup()]));
+    const records = this.#cores.flatMap((core) => [...core.channels.backup()]);
+    const memoryBytes = to === 'backup' ? memoryToRestore(records) : 0;
     const journals = world.hosts.map((host, i) =>
-      to === 'journals' ? structuredClone(journalFilesOn(host)) : i === 0 ? backup : [],
+      to === 'journals' ? structuredClone(journalFilesOn(host)) : i === 0 ? importOf(records) : [],
     );
     // what the nodes do from now on will not have happened
     const outage = this.#begin('down', this.#members, partOf);
     const goBack = (): void => {
+      this.#memoryBytes = Math.max(this.#memoryBytes, memoryBytes);
       // as docs/backups.md says to do: without the restored node, the empty ones cannot know that their clocks are behind
       const headStartMs = to === 'backup' && world.hosts.some(({ skewMs }) => skewMs < 0) ? JOURNAL_READ_MS : 0;
       for (const host of this.#members) this.#stop(host, 'kill', host === 0 ? 200 : 200 + headStartMs, partOf);
@@ -444,7 +459,8 @@ class JudgeRun {
         const files = journalFilesOn(this.#world.hosts[host]!);
         this.#callers.addRead({ kind: 'backup', by, calledAt, texts: textsOf(core.channels.backup()) });
         this.#callers.addRead({ kind: 'disk', by, calledAt, texts: textsOf(files.flatMap(({ records }) => records)) });
-        this.#callers.history.memory.push({ node: by, at: this.#time, bytes: core.cluster().historyBytes });
+        const bytes = core.cluster().historyBytes;
+        this.#callers.history.memory.push({ node: by, at: this.#time, bytes, limitBytes: this.#memoryBytes });
       });
     }
   }

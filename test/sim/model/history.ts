@@ -145,6 +145,8 @@ export interface MemorySample {
   readonly node: string;
   readonly at: number;
   readonly bytes: number;
+  /** The node's `--history-memory`, which a restore may have raised. */
+  readonly limitBytes: number;
 }
 
 export interface ChannelLimits {
@@ -159,7 +161,7 @@ export interface Settings {
   readonly copies: number;
   /** The number of nodes before any joins. */
   readonly nodes: number;
-  /** `--history-memory` */
+  /** The `--history-memory` with which the cluster begins. */
   readonly memoryBytes: number;
   /** How long it may take until nodes have noticed that one is down. */
   readonly noticeMs: number;

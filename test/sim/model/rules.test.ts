@@ -147,7 +147,7 @@ class Story {
   }
 
   holds(at: number, bytes: number): this {
-    this.history.memory.push({ node: 'a', at: at * 1_000, bytes });
+    this.history.memory.push({ node: 'a', at: at * 1_000, bytes, limitBytes: MEMORY_BYTES });
     return this;
   }
 

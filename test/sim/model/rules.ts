@@ -81,10 +81,10 @@ class Judge {
       }
     }
     for (const read of reads) this.#checkRead(read);
-    for (const { node, at, bytes } of memory) {
+    for (const { node, at, bytes, limitBytes } of memory) {
       const what = `${node} holds ${bytes} bytes`;
-      if (bytes > settings.memoryBytes + MEMORY_SLACK_BYTES)
-        this.#report('within-memory', at, `${what}, with a limit of ${settings.memoryBytes}`);
+      if (bytes > limitBytes + MEMORY_SLACK_BYTES)
+        this.#report('within-memory', at, `${what}, with a limit of ${limitBytes}`);
       else if (this.#timeline.isCalm(at - MEMORY_MS, at) && bytes > this.#bytesAt(at) + MEMORY_SLACK_BYTES)
         this.#report('memory-returns', at, `${what}, but what is left needs at most ${this.#bytesAt(at)}`);
     }
