@@ -44,6 +44,8 @@ export class Absences {
   #aloneUpTo = 0;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
+  /** The failed members. One that a deploy forgets before the next read needs that note too, because it may only be cut off. */
+  readonly #failed = new Set<NodeId>();
   /**
    * The stamp of this node's `back` note as read from the journal. A `failed` note with a higher stamp is about this
    * node's previous process.
@@ -65,9 +67,19 @@ export class Absences {
     this.#failuresBeforeRestart = this.#notes.ofKind('failed').filter(({ stamp }) => stamp === latest);
   }
 
+  onTable(): void {
+    const { channels, membership } = this.#parts;
+    for (const id of this.#failed)
+      if (membership.get(id) !== undefined || this.#failed.size > LIMITS.membersMax) this.#failed.delete(id);
+    for (const id of channels.copies.failedMembers) this.#failed.add(id);
+  }
+
   /** This node is about to close a stamp for a reader. */
   onRead(): void {
     const { copies, store, health } = this.#parts.channels;
+    for (const node of this.#failed)
+      if (this.#parts.membership.get(node) === undefined && this.#failed.delete(node))
+        this.#notes.raise({ kind: 'passed', node });
     for (const { id } of this.#unpassed) this.#notes.raise({ kind: 'passed', node: id });
     this.#unpassed = [];
     const absent = copies.failedMembers;

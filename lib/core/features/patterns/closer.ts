@@ -55,6 +55,7 @@ export class StampCloser {
   }
 
   onTable(): void {
+    this.#absences.onTable();
     this.#needsCheck = true;
     this.#hasClosedUnderTable = false;
   }
