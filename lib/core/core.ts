@@ -161,6 +161,7 @@ export class Core {
     // history from disk shows that the cluster began before this process, at an unknown time (0)
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     this.#parts.patterns.onRestored();
+    this.#parts.recheckRequests.onRestored();
     if (hadPeers) this.#parts.repairs.onRestart();
     return restored;
   }

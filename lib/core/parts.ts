@@ -41,6 +41,7 @@ import { Deploys } from './deploys.js';
 import { GroupCalls } from './features/groups/calls.js';
 import { Groups } from './features/groups/groups.js';
 import { GroupHolds } from './features/groups/holds.js';
+import { RecheckRequests } from './features/groups/recheck-requests.js';
 import { Patterns } from './features/patterns/patterns.js';
 import { ChannelPresence } from './features/presence/presence.js';
 import type { CoreCallbacks } from './host/base-parts.js';
@@ -99,6 +100,7 @@ export class Parts implements DeliveryParts {
   readonly groups: Groups;
   readonly groupHolds: GroupHolds;
   readonly groupCalls: GroupCalls;
+  readonly recheckRequests: RecheckRequests;
   readonly loneStart: LoneStart;
   readonly deploys: Deploys;
   readonly lifecycle: Lifecycle;
@@ -163,6 +165,7 @@ export class Parts implements DeliveryParts {
     this.groupHolds = new GroupHolds(this);
     this.groups = new Groups(this, this.patterns.reads);
     this.groupCalls = new GroupCalls(this, this.patterns);
+    this.recheckRequests = new RecheckRequests(this);
     this.deploys = new Deploys(this, isFirstNode);
     this.lifecycle = new Lifecycle(this, isFirstNode);
     this.reachability = new Reachability(this);

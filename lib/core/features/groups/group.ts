@@ -10,7 +10,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { gapItem } from '../../../wire/peer/pattern-items.js';
-import { type PatternMessageOf, WIRE_WITH_RETRIES } from '../../../wire/peer/patterns.js';
+import { type ChannelChoice, type PatternMessageOf, WIRE_WITH_RETRIES } from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import { isLive } from '../../cluster/membership/types.js';
@@ -28,6 +28,7 @@ import { GroupLedger } from './ledger.js';
 import { LedgerReader } from './ledger-reader.js';
 import { LedgerWriter } from './ledger-writer.js';
 import { deadLetterChannelOf, withRetryChannel } from './names.js';
+import { Rechecks } from './rechecks.js';
 import type { GroupSettings, GroupStorage, SavedGroup, StorageParts } from './storage.js';
 
 /** While no messages come, the ledger is still stored whenever its position has moved this far, so that the position does not expire. */
@@ -97,6 +98,7 @@ export class Group {
   readonly #reader: LedgerReader;
   readonly #writer: LedgerWriter<Call>;
   readonly #deepChannels: DeepChannels;
+  readonly #rechecks: Rechecks;
   readonly #deadLetters: DeadLetterWriter;
   readonly #graceEndsAt: number;
   /** For how long this node could have run the group before the first call came. */
@@ -137,6 +139,11 @@ export class Group {
     this.#deepChannels = new DeepChannels(parts.patterns, this.#ledger, (result) =>
       result.ok ? this.#schedule() : this.#onReadFailed(result.error),
     );
+    this.#rechecks = new Rechecks(reads, storage, this.#ledger, (result) => {
+      if (!result.ok) return this.#onReadFailed(result.error);
+      this.#writer.markChanged();
+      this.#schedule();
+    });
     this.#deadLetters = new DeadLetterWriter(parts, name, this.#ledger, () => {
       this.#writer.markChanged();
       this.#schedule();
@@ -247,6 +254,7 @@ export class Group {
   end(error: ErrorBody = ASK_AGAIN): void {
     this.#hasEnded = true;
     this.#deepChannels.end();
+    this.#rechecks.end();
     this.#reader.cancel();
     for (const { reply } of [...this.#waiting.splice(0), ...this.#writer.takeCalls()]) reply.refuse(error);
   }
@@ -267,6 +275,7 @@ export class Group {
     }
     try {
       this.#readDeepChannels();
+      if (this.#phase === 'running') this.#rechecks.advance(this.#choice);
       this.#read();
     } catch (error) {
       // a wrong clock may have put the ledger's position into the future
@@ -384,8 +393,11 @@ export class Group {
     if (this.#phase === 'ended' || !isWanted) return;
     const mustCatchUp =
       this.#phase === 'loading' || awaitsRead || this.#waiting.some((call) => !this.#hasCaughtUpWith(call));
-    const choice = withRetryChannel(this.#name, this.#settings.choice);
-    this.#reader.read(mustCatchUp ? 'catching-up' : 'following', choice, this.#now);
+    this.#reader.read(mustCatchUp ? 'catching-up' : 'following', this.#choice, this.#now);
+  }
+
+  get #choice(): ChannelChoice {
+    return withRetryChannel(this.#name, this.#settings.choice);
   }
 
   /** The ledger stays, so that workers can renew and acknowledge what they have. */
@@ -402,6 +414,7 @@ export class Group {
     const phaseBefore = this.#phase;
     this.#ledger.add(items, end);
     this.#deepChannels.onItems(items);
+    this.#rechecks.onItems(items);
     this.#lastPageAt = this.#now;
     if (phaseBefore === 'loading' && this.#phase === 'running') {
       this.#restartLeases();

@@ -15,6 +15,7 @@ import { HoldIndex } from './hold-index.js';
 import { type HoldParts, HoldSpread } from './hold-spread.js';
 import { GROUP_PREFIX } from './names.js';
 import { readRecords } from './open-records.js';
+import { recheckedUpTo } from './saved-ledger.js';
 import { GroupStorage, type SavedGroup } from './storage.js';
 
 const CHECK_MS = 250;
@@ -79,11 +80,14 @@ export class GroupHolds {
   }
 
   #check(group: string, now: number): void {
-    new GroupStorage(this.#parts, group).confirmLedger();
+    const storage = new GroupStorage(this.#parts, group);
+    storage.confirmLedger();
+    const known = this.#store.holds.byGroup.get(group);
+    if (known?.mode === 'deleted' && storage.read() === null)
+      for (const key of storage.recheckKeys) storage.removeRecheck(key);
     const last = this.#checked.get(group);
     if (last?.version === null) return;
     const stamp = this.#stampOf(group);
-    const known = this.#store.holds.byGroup.get(group);
     const since = last?.stamp === stamp ? last.since : now;
     const isOverdue = now - since >= GRACE_MS && stamp < this.#store.stampAt(now) - ABANDONED_MS * STAMPS_PER_MS;
     const isUnchanged = last?.stamp === stamp && last.version === known?.version;
@@ -147,13 +151,21 @@ export class GroupHolds {
       version: store.lone.isAlone && !isAbandoned ? (known?.version ?? 0) + 1 : version,
       mode: isAbandoned ? 'abandoned' : whenFull,
       choice,
-      ...neededBy(saved, this.#parts.options.table.slots),
+      ...neededBy(saved, this.#recheckedFrom(group, saved), this.#parts.options.table.slots),
       lostUpTo,
     };
   }
+
+  /** The stamp from which the group's rechecks still have to read; infinity if they are finished. */
+  #recheckedFrom(group: string, { ledger }: SavedGroup): number {
+    const { began, rechecked } = ledger.ahead ?? ledger;
+    const storage = new GroupStorage(this.#parts, group);
+    const cursors = storage.recheckKeys.map((key) => recheckedUpTo(storage.readRecheck(key), rechecked?.[key], began));
+    return Math.min(...cursors.flatMap((cursor) => cursor?.stamp ?? []));
+  }
 }
 
-function neededBy({ ledger }: SavedGroup, slots: number): Pick<Hold, 'from' | 'earlier'> {
+function neededBy({ ledger }: SavedGroup, recheckedFrom: number, slots: number): Pick<Hold, 'from' | 'earlier'> {
   const { upTo, open } = ledger.ahead ?? ledger;
   const skipped = ledger.ahead?.skipped.map(([channel, { stamp }]) => ({ stamp, rank: slotOf(channel, slots) }));
   let from = upTo.rank === placeAfter(upTo.stamp).rank ? upTo.stamp + 1 : upTo.stamp;
@@ -167,5 +179,6 @@ function neededBy({ ledger }: SavedGroup, slots: number): Pick<Hold, 'from' | 'e
     }
     earlier.set(slot, { slot, from: place.stamp });
   }
-  return { from, earlier: [...earlier.values()] };
+  const beforeRechecks = [...earlier.values()].filter((one) => one.from < recheckedFrom);
+  return { from: Math.min(from, recheckedFrom), earlier: beforeRechecks };
 }

@@ -79,6 +79,9 @@ const UNTRIED = { tries: 0, lease: null, dueAt: 0 } as const;
 const recordsWriter = new RecordsWriter(1_024);
 
 export class GroupLedger {
+  /** See `SavedLedger` for these two. */
+  readonly began: number | undefined;
+  readonly rechecked: Map<string, PatternPlace>;
   /** Sorted by place. Invariant: each task is also in the queue of its channel, and counts in `#bytes`. */
   #tasks: Task[] = [];
   /**
@@ -115,6 +118,8 @@ export class GroupLedger {
   constructor(stored: SavedLedger, settings: Omit<GroupSettings, 'choice'>, deadLetterChannel: string) {
     const saved = stored.ahead ?? stored;
     const { upTo, open, due = '', leases, setAside } = saved;
+    this.began = saved.began;
+    this.rechecked = new Map(Object.entries(saved.rechecked ?? {}));
     this.#settings = settings;
     this.#deferred = new Map(stored.ahead?.skipped);
     this.#deadLetterChannel = deadLetterChannel;
@@ -189,10 +194,9 @@ export class GroupLedger {
     const open = recordsWriter.take();
     const due = dueTimes.length === 0 ? undefined : recordsWriter.dueTimes(dueTimes);
     const savedLeases = leases.map((lease) => lease.toSaved());
-    return withSkipped(
-      { upTo: placeOf(this.#handedOutUpTo), open, due, leases: savedLeases, setAside: this.#deadLetters },
-      this.skipped,
-    );
+    const saved = { upTo: placeOf(this.#handedOutUpTo), open, due, leases: savedLeases, setAside: this.#deadLetters };
+    const rechecked = this.rechecked.size === 0 ? undefined : Object.fromEntries(this.rechecked);
+    return withSkipped({ ...saved, began: this.began, rechecked }, this.skipped);
   }
 
   // reading
@@ -203,8 +207,7 @@ export class GroupLedger {
     for (const item of items) {
       const isForWorkers = this.#isForWorkers(item);
       if (!isForWorkers && fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
-      const cursor = this.#deferred.size === 0 ? undefined : this.#deferred.get(item.channel);
-      if (cursor !== undefined && comparePlaces(item, cursor) > 0) continue;
+      if (this.#isDeferred(item)) continue;
       const isNew = isLoaded || comparePlaces(item, this.#handedOutUpTo) > 0;
       const record = isNew ? UNTRIED : this.#takeRecordOf(item);
       if (record === undefined) continue;
@@ -329,7 +332,33 @@ export class GroupLedger {
     if (this.isEmpty && this.isLoaded) this.#handedOutUpTo = this.#readUpTo;
   }
 
+  // rechecks
+
+  /** How many items `addMissed` can take. The main read may have filled the ledger, so they have room of their own. */
+  get roomForMissed(): number {
+    if (this.#bytes >= 2 * BYTES_MAX) return 0;
+    return Math.min(OPEN_TASKS_MAX - this.#handedOut().length, 2 * OPEN_TASKS_MAX - this.#tasks.length);
+  }
+
+  /** Adds entries up to `readUpTo` that the main read may have missed. `deletions` are as for `refill`. */
+  addMissed(items: readonly PatternItem[], deletions: readonly PatternItem[]): void {
+    // a task may have its entry at a later place
+    const nameOf = (item: PatternItem): string => `${item.channel} ${fieldsOf(item)?.stamp}`;
+    const open = new Set(this.#tasks.map(({ item }) => nameOf(item)));
+    for (const item of items)
+      if (!open.has(nameOf(item)) && !this.#isDeferred(item) && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
+    this.#tasks.sort(byPlace);
+    for (const { tasks } of this.#queues.values()) tasks.sort(byPlace);
+    for (const deletion of deletions) this.#dropDeleted(deletion);
+  }
+
   // deferred channels
+
+  /** Whether the item is left to `refill`. */
+  #isDeferred(item: PatternItem): boolean {
+    const cursor = this.#deferred.size === 0 ? undefined : this.#deferred.get(item.channel);
+    return cursor !== undefined && comparePlaces(item, cursor) > 0;
+  }
 
   get deferred(): ReadonlyMap<string, PatternPlace> {
     return this.#deferred;

@@ -1,4 +1,5 @@
 /** The ledger as it is stored, in JSON. Nodes of 1.0.0-rc.3 read it too, and ignore what they do not know. */
+import type { LogId, Slot } from '../../../wire/ids.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { readRecords } from './open-records.js';
 
@@ -21,6 +22,10 @@ export interface SavedLedger {
   readonly leases: readonly SavedLease[];
   /** The number of dead letters. */
   readonly setAside: number;
+  /** The group is owed nothing up to this stamp. Ledgers that an earlier release has written lack it. */
+  readonly began?: number | undefined;
+  /** How far each `Recheck` has come, by its key. */
+  readonly rechecked?: Readonly<Record<string, PatternPlace>> | undefined;
   /**
    * The real ledger, if it has skipped messages of deferred channels (deep-channels.ts). An owner of an older release
    * ignores this field. For such an owner, the fields above give a position before all open and skipped messages, so it
@@ -32,8 +37,24 @@ export interface SavedLedger {
 /** A deferred channel, and the place up to which the ledger has read it. */
 export type ChannelCursor = readonly [channel: string, after: PatternPlace];
 
+/** A request to hand out the jobs of some logs, even if the group has passed them. Each log counts from its own stamp. */
+export interface Recheck {
+  readonly upTo: number;
+  readonly logs: readonly (readonly [slot: Slot, log: LogId, from: number])[];
+}
+
 export function emptyLedger(upTo: PatternPlace): SavedLedger {
-  return { upTo, open: '', leases: [], setAside: 0 };
+  return { upTo, open: '', leases: [], setAside: 0, began: upTo.stamp };
+}
+
+/** The place from which a recheck continues; null if it is finished. */
+export function recheckedUpTo(
+  { upTo, logs }: Recheck,
+  saved: PatternPlace | undefined,
+  began = 0,
+): PatternPlace | null {
+  const cursor = saved ?? placeAfter(Math.max(began, 1, Math.min(...logs.map(([, , from]) => from - 1))));
+  return comparePlaces(cursor, placeAfter(upTo)) < 0 ? cursor : null;
 }
 
 export function withSkipped(ledger: SavedLedger, skipped: readonly ChannelCursor[]): SavedLedger {

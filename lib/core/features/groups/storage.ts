@@ -1,5 +1,5 @@
 /**
- * Stores a group as two keys of a channel of its own, so that it has the same copies as messages. Only the owner of that channel
+ * Stores a group as keys of a channel of its own, so that it has the same copies as messages. Only the owner of that channel
  * reads and writes them, so the lease of an owner also keeps two nodes from running one group.
  *
  * The ledger of a group that is created in a lone period (log/storage/lone-period.ts) is *provisional*. Its version is
@@ -18,10 +18,13 @@ import { isShown, type Newest } from '../../log/storage/keys/keys.js';
 import { entryOfValue } from '../../log/storage/keys/values.js';
 import type { AttemptSettings } from './attempts.js';
 import { GROUP_PREFIX } from './names.js';
-import { emptyLedger, type SavedLedger } from './saved-ledger.js';
+import { emptyLedger, type Recheck, type SavedLedger } from './saved-ledger.js';
 
 /** A provisional version is this prefix, which is a stamp from 1970, followed by the real stamp. */
 const PROVISIONAL = versionOf(1, /* log */ '');
+
+/** Besides its settings and its ledger, a group has a key with this prefix for each `Recheck`. Any node may set one. */
+export const RECHECK_PREFIX = 'recheck:';
 
 export interface GroupSettings extends AttemptSettings {
   readonly choice: ChannelChoice;
@@ -73,8 +76,23 @@ export class GroupStorage {
 
   /** Null if the group does not exist. */
   read(): SavedGroup | null {
-    const [settings, ledger] = [this.#readKey('settings'), this.#readKey('ledger') ?? this.#ledgerSinceDeletion()];
+    const settings = this.#readKey<GroupSettings>('settings');
+    const ledger = this.#readKey<SavedLedger>('ledger') ?? this.#ledgerSinceDeletion();
     return settings === null || ledger === null ? null : { settings, ledger };
+  }
+
+  get recheckKeys(): string[] {
+    const all = [...(this.#parts.channels.store.keys.of(this.#channel)?.allNewest() ?? [])];
+    return all.filter((newest) => newest.key.startsWith(RECHECK_PREFIX) && isShown(newest)).map(({ key }) => key);
+  }
+
+  /** The key must be one of `recheckKeys`. */
+  readRecheck(key: string): Recheck {
+    return this.#readKey<Recheck>(key)!;
+  }
+
+  removeRecheck(key: string): void {
+    this.#writeKeys({ [key]: null }, () => {});
   }
 
   /** For a group that does not exist: a stamp just before its deletion, or 0 if none is remembered. */
@@ -112,7 +130,7 @@ export class GroupStorage {
     return this.#parts.channels.store.keys.of(this.#channel)?.newestOf(key);
   }
 
-  #readKey<Key extends keyof SavedGroup>(key: Key): SavedGroup[Key] | null {
+  #readKey<Value>(key: string): Value | null {
     const { store } = this.#parts.channels;
     const keys = store.keys.of(this.#channel);
     const newest = keys?.newestOf(key);
@@ -124,6 +142,10 @@ export class GroupStorage {
     values: { readonly [K in keyof SavedGroup]?: SavedGroup[K] | null },
     done: (result: AppendResult) => void,
   ): void {
+    this.#writeKeys(values, done);
+  }
+
+  #writeKeys(values: Readonly<Record<string, unknown>>, done: (result: AppendResult) => void): void {
     const { channels, core, slices } = this.#parts;
     let pending = Object.keys(values).length;
     for (const [key, value] of Object.entries(values)) {

@@ -81,6 +81,8 @@ export interface PatternQuery {
    * come at both their places (late-places.ts).
    */
   readonly rereadUpTo?: PatternPlace | undefined;
+  /** Only reads with the same value share their streams. */
+  readonly sharedBy?: string;
   /** A stream that is opened for this read counts for this user. Absent for the app. */
   readonly user?: string;
 }
@@ -134,6 +136,7 @@ interface ServedStream {
 
 /** The reads and streams of one selection: a pattern, or a list of channels. */
 interface SelectionReads {
+  readonly key: string;
   readonly selection: Selection;
   readonly served: Set<ServedStream>;
   /** Reads that no stream can serve yet. Invariant: an unanswered read is either here or in the `reads` of exactly one stream. */
@@ -150,7 +153,7 @@ export class PatternReads {
   readonly #scans: Pick<PatternScans, 'streamCount'>;
   readonly #epochs: PositionEpochs;
   readonly #shares = new FairShares(LIMITS.patternStreamsMax);
-  /** By the key of their selection. */
+  /** By their `key`. */
   readonly #readers = new Map<string, SelectionReads>();
   /** By stream id. Invariant: each is also in the `served` of its readers, and counts once in `#shares`. */
   readonly #served = new Map<number, ServedStream>();
@@ -180,7 +183,7 @@ export class PatternReads {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    { choice, after, limit, waitMs, rereadUpTo, isSoleReader = false, user = APP_USER }: PatternQuery,
+    { choice, after, limit, waitMs, rereadUpTo, sharedBy = '', isSoleReader = false, user = APP_USER }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
@@ -188,7 +191,7 @@ export class PatternReads {
     const { store } = this.#parts.channels;
     if (place !== null && place.stamp > Math.max(store.stampAt(now), store.closed.floor) + AHEAD_MAX)
       throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
-    const readers = this.#readersOf(new Selection(choice));
+    const readers = this.#readersOf(new Selection(choice), sharedBy);
     const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
     // a read whose wait is over gets time for its empty page before it fails
     const failsAt = Math.max(waitsUntil + 2 * CHECK_MS, now + TIMEOUTS.readMs);
@@ -216,15 +219,17 @@ export class PatternReads {
     };
   }
 
-  #readersOf(selection: Selection): SelectionReads {
-    const readers: SelectionReads = this.#readers.get(selection.key) ?? {
+  #readersOf(selection: Selection, sharedBy: string): SelectionReads {
+    const key = sharedBy + selection.key;
+    const readers: SelectionReads = this.#readers.get(key) ?? {
+      key,
       selection,
       served: new Set(),
       parked: new Set(),
       pullingSince: null,
       check: this.#parts.timers.create((now) => this.#endExpired(readers, now)),
     };
-    this.#readers.set(selection.key, readers);
+    this.#readers.set(key, readers);
     return readers;
   }
 
@@ -505,7 +510,7 @@ export class PatternReads {
     for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
     if (readers.parked.size + readers.served.size === 0) {
       readers.check.cancel();
-      return void this.#readers.delete(readers.selection.key);
+      return void this.#readers.delete(readers.key);
     }
     this.#checkLater(readers, nextAt);
     this.#schedule(readers);

@@ -1,0 +1,170 @@
+/**
+ * On a node that returns: asks the groups to recheck the jobs that it has brought along. While it was away, they may
+ * have read past those jobs. See "After a partition" in docs/design/groups.md.
+ */
+
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { Slot } from '../../../wire/ids.js';
+import type { Hold } from '../../../wire/peer/holds.js';
+import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import type { SharedNotes } from '../../log/faults/shared-notes.js';
+import type { SlotLog } from '../../log/storage/log.js';
+import type { SlotState } from '../../log/storage/slot.js';
+import type { ChannelStore } from '../../log/storage/store.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import type { RequestParts } from '../patterns/requests.js';
+import { GROUP_PREFIX } from './names.js';
+import type { Recheck } from './saved-ledger.js';
+import { RECHECK_PREFIX, type StorageParts } from './storage.js';
+
+const CHECK_MS = 250;
+/** The other side's holds arrive shortly before its notes, so a snapshot is only used once it is this old. */
+const SNAPSHOT_MS = 1_000;
+/** After its return, the node waits at least `min` for the sides to merge, and at most `max` for a gap or a slow owner. */
+const WAIT_MS = { min: 500, max: 10_000 } as const;
+/** Nodes whose absences were noted within this time of each other count as having been away together. */
+const TOGETHER = 60_000 * STAMPS_PER_MS;
+/** This keeps a request well below the size of an entry. */
+const LOGS_PER_REQUEST = 1_000;
+const RETRIES = { max: 60, afterMs: 1_000 } as const;
+
+interface RecheckParts extends StorageParts, Pick<RequestParts, 'placement'> {
+  readonly notes: SharedNotes;
+  readonly publishRouter: PublishRouter;
+}
+
+/** What this node knew before it met the other side. */
+interface Snapshot {
+  readonly stamp: number;
+  readonly holds: ReadonlyMap<string, Hold>;
+  /** The last stamp that this node had closed. */
+  readonly closed: number;
+}
+
+interface Return {
+  readonly before: Snapshot;
+  /** Readers have continued without this node since this stamp, or since a later one. */
+  readonly awaySince: number;
+  ownerSince: number | null;
+}
+
+export class RecheckRequests {
+  readonly #parts: RecheckParts;
+  readonly #store: ChannelStore;
+  #older: Snapshot = { stamp: 0, holds: new Map(), closed: 0 };
+  #newer = this.#older;
+  #nextSnapshotAt = 0;
+  /** This node's `passed` note, as far as it has been handled. */
+  #passedAt = 0;
+  #return: Return | null = null;
+
+  constructor(parts: RecheckParts) {
+    this.#parts = parts;
+    this.#store = parts.channels.store;
+    parts.timers.every(
+      CHECK_MS,
+      (now) => this.#check(now),
+      () => this.#store.holds.hasGroups,
+    );
+  }
+
+  /** Call it after the journal has been read. */
+  onRestored(): void {
+    const { notes, self } = this.#parts;
+    this.#passedAt = notes.stampOf({ kind: 'back', node: self });
+    const lastClosed = notes.stampOf({ kind: 'closed', node: self });
+    this.#newer = this.#takeSnapshot(Math.max(lastClosed, this.#store.closed.highestStored));
+    this.#older = this.#newer;
+  }
+
+  #takeSnapshot(stamp: number): Snapshot {
+    const { notes, self } = this.#parts;
+    return { stamp, holds: new Map(this.#store.holds.byGroup), closed: notes.stampOf({ kind: 'closed', node: self }) };
+  }
+
+  #check(now: number): void {
+    const passedAt = this.#parts.notes.stampOf({ kind: 'passed', node: this.#parts.self });
+    if (passedAt > this.#passedAt && this.#store.holds.hasGroups)
+      this.#return ??= { before: this.#older, awaySince: Math.min(passedAt, this.#older.stamp), ownerSince: null };
+    this.#passedAt = passedAt;
+    if (this.#return !== null) return this.#requestIfDue(this.#return, now);
+    if (now < this.#nextSnapshotAt) return;
+    this.#nextSnapshotAt = now + SNAPSHOT_MS;
+    [this.#older, this.#newer] = [this.#newer, this.#takeSnapshot(this.#store.stampAt(now))];
+  }
+
+  #requestIfDue(back: Return, now: number): void {
+    const { channels, notes, placement, self, slices } = this.#parts;
+    if (placement.owners().includes(self)) back.ownerSince ??= now;
+    const waitedMs = now - (back.ownerSince ?? now);
+    if (waitedMs < WAIT_MS.min || !channels.areAllReadable(now)) return;
+    // without a gap, the witnesses give readers all that this node has brought along
+    const hasGap = notes.missedUpTo > back.awaySince;
+    if (waitedMs < WAIT_MS.max && !(hasGap && this.#store.slots.every((slot) => this.#isWithOwner(slot)))) return;
+    this.#return = null;
+    if (hasGap) slices.add(this.#request(back));
+  }
+
+  /** Whether the slot's owner has all that this node has written to it. */
+  #isWithOwner({ number, isServed, logs }: SlotState): boolean {
+    const { placement, self } = this.#parts;
+    if (isServed) return true;
+    const owner = new Set([placement.ownerOf(number) ?? self]);
+    return logs.every((log) => log.writer?.node !== self || log.heldByOneOf(owner) === log.end);
+  }
+
+  *#request(back: Return): Work {
+    const upTo = this.#parts.notes.takeStamp();
+    const byGroup = new Map<string, Map<SlotLog, number>>();
+    for (const slot of [...this.#store.slots]) {
+      const hadWitness = this.#hadWitness(slot.number, back);
+      const logs = slot.logs.filter((log) => this.#isBroughtAlong(log, back));
+      for (const channel of logs.length === 0 ? [] : slot.activeChannels)
+        for (const { hold } of this.#store.holds.of(channel)) {
+          const from = neededFrom(back.before, hold.group, slot.number, hadWitness);
+          const needed = logs.filter(({ lastStamp }) => Math.min(lastStamp, channel.lastStamp) >= from);
+          if (needed.length > 0 && !byGroup.has(hold.group)) byGroup.set(hold.group, new Map());
+          for (const log of needed) byGroup.get(hold.group)!.set(log, from);
+        }
+      yield COST.check * (1 + slot.activeChannels.length);
+    }
+    for (const [group, starts] of byGroup) {
+      const logs = [...starts].map(([{ slot, id }, from]) => [slot.number, id, from] as const);
+      while (logs.length > 0) {
+        this.#publish(group, { upTo, logs: logs.splice(0, LOGS_PER_REQUEST) }, this.#parts.core.newId(), RETRIES.max);
+        yield COST.send;
+      }
+    }
+  }
+
+  /** Whether a holder of the slot has stayed with the readers. It then had all that this node had committed. */
+  #hadWitness(slot: Slot, { awaySince }: Return): boolean {
+    const { notes, placement } = this.#parts;
+    const holders = placement.table.holdersOf(slot);
+    return holders.some((node) => notes.stampOf({ kind: 'passed', node }) <= Math.max(0, awaySince - TOGETHER));
+  }
+
+  /** The other side's logs are left out, or the jobs that it has finished meanwhile would be repeated. */
+  #isBroughtAlong({ writer, slot, firstStamp }: SlotLog, { before }: Return): boolean {
+    return writer?.node === this.#parts.self || (slot.isServed && firstStamp <= before.stamp);
+  }
+
+  #publish(group: string, recheck: Recheck, id: string, retries: number): void {
+    const { publishRouter, slices, timers } = this.#parts;
+    const done = ({ ok }: { readonly ok: boolean }): void => {
+      if (!ok && retries > 0) timers.after(RETRIES.afterMs, () => this.#publish(group, recheck, id, retries - 1));
+    };
+    const message = { channel: GROUP_PREFIX + group, user: '', publisher: '', seq: 0, explicitId: id };
+    const value = { key: RECHECK_PREFIX + id, data: JSON.stringify(recheck) };
+    publishRouter.publish({ ...message, ...value, firstTriedAt: slices.now, done }, slices.now);
+  }
+}
+
+/** From this stamp on, the slot may have jobs that the group has neither finished nor seen. */
+function neededFrom({ holds, closed }: Snapshot, group: string, slot: Slot, hadWitness: boolean): number {
+  const hold = holds.get(group);
+  // a group that was created meanwhile knows where it begins
+  if (hold === undefined || hold.mode === 'deleted') return closed + 1;
+  const from = hold.earlier.find((earlier) => earlier.slot === slot)?.from ?? hold.from;
+  return hadWitness ? Math.max(from, closed + 1) : from;
+}

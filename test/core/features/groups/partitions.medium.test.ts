@@ -1,0 +1,256 @@
+/** After a partition, a group continues with the ledger of one side, and must still get the jobs of both. */
+import test from 'ava';
+import { HalodError } from '../../../../lib/base/errors.js';
+import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
+import { SeededRandom } from '../../../sim/world-random.js';
+import type { TestNode } from '../../cluster.js';
+import { matching, PatternCluster, shown } from '../patterns/cluster.js';
+
+const LEASE_MS = 1_000;
+const GROUP_CHANNEL = `${GROUP_PREFIX}work`;
+const CHANNELS = Array.from({ length: 200 }, (_, i) => `job:${i}`);
+
+function holdersOf({ live }: PatternCluster, channel: string): TestNode[] {
+  const { placement } = live[0]!.core;
+  return placement.table.holdersOf(placement.slotOf(channel)).map((id) => live.find(({ core }) => core.id === id)!);
+}
+
+/** Acknowledges all that the group hands out, and returns the jobs. */
+function workOffAt(cluster: PatternCluster, node: TestNode): unknown[] {
+  const jobs: unknown[] = [];
+  for (let batch = cluster.next(100, 0, node); batch.items.length > 0; batch = cluster.next(100, 0, node)) {
+    jobs.push(...shown(batch.items.filter(({ gap }) => gap === undefined)));
+    cluster.ack(batch, {}, node);
+  }
+  return jobs;
+}
+
+/** The far side has all holders of a channel with one finished job, and the near side has the group's owner. */
+function withSides(options = {}) {
+  const cluster = new PatternCluster(5, options, { hasDisks: true });
+  cluster.putGroup('job:*', LEASE_MS);
+  const near = cluster.ownerOf(GROUP_CHANNEL);
+  const channel = CHANNELS.find((name) => !holdersOf(cluster, name).includes(near))!;
+  const send = (job: string, node: TestNode) => cluster.send(job, { channel }, node);
+  const workOff = (): unknown[] => workOffAt(cluster, near);
+  send('finished', near);
+  workOff();
+  cluster.run(2_000);
+  workOff();
+  return { cluster, near, far: holdersOf(cluster, channel), channel, send, workOff };
+}
+
+function restartAll(cluster: PatternCluster, nodes: readonly TestNode[]): void {
+  for (const node of nodes) cluster.restart(node);
+  cluster.runUntil(() => cluster.agreed(cluster.nodes.length), 60_000);
+  cluster.run(3_000);
+}
+
+const keysOfGroup = (cluster: PatternCluster): number =>
+  cluster.ownerOf(GROUP_CHANNEL).core.channels.store.keys.of(GROUP_CHANNEL)?.count ?? 0;
+
+test('a group gets the jobs of a side that had all copies of their channel, but no finished ones', (t) => {
+  const { cluster, far, send, workOff } = withSides();
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  t.true(send('far', far[0]!).ok);
+  t.deepEqual(workOff(), []);
+
+  cluster.rejoin();
+  t.deepEqual(workOff(), ['far']);
+});
+
+test('a group gets the jobs that were waiting when all their copies were cut off', (t) => {
+  const { cluster, near, far, send, workOff } = withSides();
+  send('waiting', near);
+  cluster.run(2_000);
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  t.deepEqual(workOff(), []);
+
+  cluster.rejoin();
+  t.deepEqual(workOff(), ['waiting']);
+});
+
+test('a group keeps an open job that turns out to be a duplicate of one from the other side', (t) => {
+  const cluster = new PatternCluster(4);
+  cluster.putGroup('job:*', LEASE_MS);
+  cluster.run(2_000);
+  const owner = cluster.ownerOf(GROUP_CHANNEL);
+  const { placement } = owner.core;
+  const channel = CHANNELS.find((name) => placement.slotOf(name) === placement.slotOf(GROUP_CHANNEL))!;
+  const far = holdersOf(cluster, channel).slice(0, 2);
+  const near = cluster.live.find((node) => !far.includes(node))!;
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  t.true(cluster.send('twice', { channel, explicitId: 'id' }, owner).ok);
+  t.deepEqual(workOffAt(cluster, near), []);
+  t.true(cluster.send('twice', { channel, explicitId: 'id' }, near).ok);
+  t.deepEqual(shown(cluster.next(100, 0, near).items), ['twice']);
+
+  // only the heir can tell that the original is late, and it receives the original after the group is loaded again
+  const heir = cluster.live.find((node) => !far.includes(node) && node.core.channels.isReadable(channel))!;
+  cluster.dropsFramesSilently = false;
+  cluster.heal();
+  cluster.cut(owner, heir);
+  cluster.run(5_000);
+  const early = workOffAt(cluster, near);
+  cluster.rejoin();
+  t.deepEqual([...early, ...workOffAt(cluster, near)], ['twice']);
+});
+
+test('a group gets the waiting jobs of nodes that were down, and repeats none that it has finished meanwhile', (t) => {
+  const { cluster, near, far, send, workOff } = withSides();
+  send('waiting', near);
+  cluster.run(2_000);
+  for (const node of far) cluster.kill(node);
+  cluster.run(10_000);
+  t.true(send('meanwhile', near).ok);
+  t.deepEqual(workOff(), ['meanwhile']);
+
+  restartAll(cluster, far);
+  const jobs = workOff();
+  t.true(jobs.includes('waiting'));
+  t.false(jobs.includes('meanwhile'));
+});
+
+test('nodes that return repeat no job if each of their slots had another holder', (t) => {
+  const cluster = new PatternCluster(5, {}, { hasDisks: true });
+  const [near, ...others] = cluster.live;
+  const far = others.slice(0, 2);
+  const channels = CHANNELS.slice(0, 40);
+  cluster.putGroup('job:*', LEASE_MS);
+  for (const channel of channels) cluster.send(channel, { channel });
+  // the group reads the jobs, but does not get to them
+  cluster.ack(cluster.next(1), { done: [] });
+  cluster.run(2_000);
+  for (const node of far) cluster.kill(node);
+  cluster.run(10_000);
+  t.deepEqual(workOffAt(cluster, near!).sort(), channels.sort());
+
+  restartAll(cluster, far);
+  t.deepEqual(workOffAt(cluster, near!), []);
+});
+
+test('more jobs than a ledger holds come once and in order, although the group changes its owner', (t) => {
+  const { cluster, near, far, channel, workOff } = withSides({
+    history: { messages: 100, bytes: 1_000_000, ageMs: 3_600_000 },
+  });
+  const jobs = Array.from({ length: 12_000 }, (_, i) => i);
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  for (const job of jobs) {
+    cluster.publish(far[0]!, channel, job);
+    if (job % 500 === 499) cluster.run(100);
+  }
+  t.deepEqual(workOff(), []);
+
+  cluster.rejoin();
+  const got: unknown[] = [];
+  for (let batches = 10; batches > 0; batches--) {
+    const batch = cluster.next(500, 1_000, near);
+    got.push(...shown(batch.items.filter(({ gap }) => gap === undefined)));
+    cluster.ack(batch, {}, near);
+  }
+  cluster.kill(near);
+  cluster.run(10_000);
+  t.deepEqual([...got, ...workOffAt(cluster, far[0]!)], jobs);
+});
+
+test('a job that is deleted after the partition is not handed out', (t) => {
+  const { cluster, far, channel, workOff } = withSides();
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  for (const job of ['deleted', 'kept']) cluster.send(job, { channel, explicitId: job }, far[0]!);
+  workOff();
+
+  cluster.rejoin();
+  t.true(cluster.send('deleted', { channel, kind: 'deletion' }).ok);
+  t.deepEqual(workOff(), ['kept']);
+});
+
+test('a group that was created again during a partition gets no older jobs', (t) => {
+  const { cluster, near, far, send, workOff } = withSides();
+  send('given up', near);
+  cluster.run(2_000);
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  cluster.call((core, answer, now) => core.deleteGroup('work', answer, now), near);
+  cluster.putGroup('job:*', LEASE_MS, near);
+  cluster.run(1_000);
+  send('far', far[0]!);
+  workOff();
+
+  cluster.rejoin();
+  t.deepEqual(workOff(), ['far']);
+});
+
+test('the request for a recheck goes after an hour, or with its group', (t) => {
+  for (const isDeleted of [false, true]) {
+    const { cluster, near, far, send, workOff } = withSides();
+    cluster.isolate(...far);
+    cluster.run(10_000);
+    send('far', far[0]!);
+    workOff();
+    cluster.rejoin();
+    workOff();
+    t.is(keysOfGroup(cluster), 3);
+
+    if (isDeleted) cluster.call((core, answer, now) => core.deleteGroup('work', answer, now), near);
+    cluster.run(isDeleted ? 2_000 : 3_600_000);
+    if (!isDeleted) t.deepEqual(workOff(), []);
+    t.is(keysOfGroup(cluster), isDeleted ? 0 : 2);
+  }
+});
+
+/** Cuts off or kills random nodes while jobs are published and worked off everywhere. Returns the jobs that never came. */
+function lostInPartition(seed: number): string[] {
+  const random = new SeededRandom(seed);
+  const cluster = new PatternCluster(4 + random.below(3), { copies: 2 + random.below(2) }, { hasDisks: true });
+  cluster.jitterMs = random.pick([0, 5, 50]);
+  const lost = new Set<string>();
+  const done = new Set<unknown>();
+  const act = (sides: readonly TestNode[][], isWorking = sides.map(() => random.chance(0.6))): void => {
+    for (let steps = 12; steps > 0; steps--) {
+      const side = random.below(sides.length);
+      const node = random.pick(sides[side]!);
+      // both sides may store the same job
+      const number = random.below(100);
+      const [job, channel] = [`${number}`, CHANNELS[number % 30]!];
+      if (cluster.send(job, { channel, explicitId: job }, node).ok) lost.add(job);
+      cluster.run(random.below(400));
+      if (!isWorking[side] || random.chance(0.5)) continue;
+      try {
+        const batch = cluster.next(1 + random.below(3), 0, node);
+        if (batch.items.length === 0 || random.chance(0.3)) continue;
+        cluster.ack(batch, {}, node);
+        for (const job of shown(batch.items)) done.add(job);
+      } catch (error) {
+        // a side may lack the group
+        if (!(error instanceof HalodError)) throw error;
+      }
+    }
+  };
+  // no job may become a dead letter because its leases keep expiring
+  const settings = { choice: matching('job:*'), leaseMs: LEASE_MS, attempts: 100 };
+  cluster.call((core, answer, now) => core.putGroup('work', settings, answer, now));
+  act([cluster.live]);
+  const far = cluster.live.slice(-2 - random.below(cluster.live.length - 3));
+  const near = cluster.live.filter((node) => !far.includes(node));
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  act([near, far]);
+  const restarted = far.filter(() => random.chance(0.3));
+  for (const node of restarted) cluster.kill(node);
+  act([near]);
+  for (const node of restarted) cluster.restart(node);
+  cluster.rejoin();
+  if (random.chance(0.5)) cluster.kill(random.pick(cluster.live));
+  cluster.run(15_000);
+  for (const job of workOffAt(cluster, cluster.live[0]!)) done.add(job);
+  return [...lost].filter((job) => !done.has(job));
+}
+
+test('no acknowledged job is skipped after random partitions', (t) => {
+  for (let seed = 1; seed <= 20; seed++) t.deepEqual(lostInPartition(seed), [], `seed ${seed}`);
+});
