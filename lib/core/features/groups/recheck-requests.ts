@@ -35,6 +35,8 @@ interface RecheckParts extends StorageParts, Pick<RequestParts, 'placement'> {
 
 /** What this node knew before it met the other side. */
 interface Snapshot {
+  readonly takenAt: number;
+  readonly wasOwner: boolean;
   readonly stamp: number;
   readonly holds: ReadonlyMap<string, Hold>;
   /** The last stamp that this node had closed. */
@@ -51,7 +53,7 @@ interface Return {
 export class RecheckRequests {
   readonly #parts: RecheckParts;
   readonly #store: ChannelStore;
-  #older: Snapshot = { stamp: 0, holds: new Map(), closed: 0 };
+  #older: Snapshot = { takenAt: 0, wasOwner: false, stamp: 0, holds: new Map(), closed: 0 };
   #newer = this.#older;
   #nextSnapshotAt = 0;
   /** This node's `passed` note, as far as it has been handled. */
@@ -78,8 +80,14 @@ export class RecheckRequests {
   }
 
   #takeSnapshot(stamp: number): Snapshot {
-    const { notes, self } = this.#parts;
-    return { stamp, holds: new Map(this.#store.holds.byGroup), closed: notes.stampOf({ kind: 'closed', node: self }) };
+    const { notes, placement, self, slices } = this.#parts;
+    return {
+      takenAt: slices.now,
+      wasOwner: placement.listsAsLive(self),
+      stamp,
+      holds: new Map(this.#store.holds.byGroup),
+      closed: notes.stampOf({ kind: 'closed', node: self }),
+    };
   }
 
   #check(now: number): void {
@@ -95,7 +103,7 @@ export class RecheckRequests {
 
   #requestIfDue(back: Return, now: number): void {
     const { channels, notes, placement, self, slices } = this.#parts;
-    if (placement.owners().includes(self)) back.ownerSince ??= now;
+    if (placement.listsAsLive(self)) back.ownerSince ??= now;
     const waitedMs = now - (back.ownerSince ?? now);
     if (waitedMs < WAIT_MS.min || !channels.areAllReadable(now)) return;
     // without a gap, the witnesses give readers all that this node has brought along
@@ -144,9 +152,10 @@ export class RecheckRequests {
     return holders.some((node) => notes.stampOf({ kind: 'passed', node }) <= Math.max(0, awaySince - TOGETHER));
   }
 
-  /** The other side's logs are left out, or the jobs that it has finished meanwhile would be repeated. */
-  #isBroughtAlong({ writer, slot, firstStamp }: SlotLog, { before }: Return): boolean {
-    return writer?.node === this.#parts.self || (slot.isServed && firstStamp <= before.stamp);
+  /** The logs of the other side and those begun after a rejoin are left out, or their finished jobs would be repeated. */
+  #isBroughtAlong({ addedAt, isOwn, slot, writer }: SlotLog, { before }: Return): boolean {
+    if (addedAt > before.takenAt) return isOwn && before.wasOwner;
+    return slot.isServed || writer?.node === this.#parts.self;
   }
 
   #publish(group: string, recheck: Recheck, id: string, retries: number): void {

@@ -38,6 +38,8 @@ export class SlotLog {
   readonly slot: ParentSlot;
   /** This process writes the log. */
   readonly isOwn: boolean;
+  /** When this node began, received or restored the log. */
+  readonly addedAt: number;
   /** The commit point may be able to advance. Only `Delivery` sets it. */
   needsRecheck = false;
   /** Identifies the log's queue of uncommitted publishes in `Delivery`, which alone sets it; 0 if there is none. */
@@ -68,6 +70,7 @@ export class SlotLog {
     this.#writer = writer;
     this.#emptySince = now;
     this.isOwn = isOwn;
+    this.addedAt = now;
   }
 
   get writer(): Writer | null {

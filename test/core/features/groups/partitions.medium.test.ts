@@ -132,6 +132,59 @@ test('nodes that return repeat no job if each of their slots had another holder'
   t.deepEqual(workOffAt(cluster, near!), []);
 });
 
+test('the jobs that were finished while nodes were away are not repeated', (t) => {
+  for (const isRestart of [false, true]) {
+    const cluster = new PatternCluster(5, {}, { hasDisks: true });
+    const [near, ...others] = cluster.live;
+    const far = others.slice(0, 2);
+    const sent: string[] = [];
+    const done: unknown[] = [];
+    const work = (): void => {
+      for (const channel of CHANNELS.slice(0, 30)) {
+        sent.push(`${sent.length}`);
+        cluster.send(sent.at(-1), { channel }, near);
+        done.push(...workOffAt(cluster, near!));
+      }
+    };
+    cluster.putGroup('job:*', LEASE_MS);
+    work();
+    cluster.run(2_000);
+    if (isRestart) for (const node of far) cluster.kill(node);
+    // together they would serve, and all jobs would be late for them
+    for (const node of far) cluster.isolate(node);
+    cluster.run(10_000);
+    work();
+
+    if (isRestart) for (const node of far) cluster.restart(node);
+    cluster.run(5_000);
+    cluster.dropsFramesSilently = false;
+    cluster.heal();
+    cluster.runUntil(() => cluster.agreed(5), 60_000);
+    cluster.run(3_000);
+    t.deepEqual([...done, ...workOffAt(cluster, near!)], sent);
+  }
+});
+
+test('the jobs that follow the restart of nodes are not repeated', (t) => {
+  const cluster = new PatternCluster(5, {}, { hasDisks: true });
+  const [near, ...others] = cluster.live;
+  cluster.putGroup('job:*', LEASE_MS);
+  cluster.run(2_000);
+  for (const node of others.slice(0, 2)) cluster.kill(node);
+  cluster.run(10_000);
+  workOffAt(cluster, near!);
+
+  for (const node of others.slice(0, 2)) cluster.restart(node);
+  const done: unknown[] = [];
+  for (const channel of CHANNELS) {
+    cluster.send(channel, { channel }, near);
+    done.push(...workOffAt(cluster, near!));
+    cluster.run(10);
+  }
+  t.true(cluster.agreed(5));
+  t.deepEqual(done, CHANNELS);
+});
+
 test('more jobs than a ledger holds come once and in order, although the group changes its owner', (t) => {
   const { cluster, near, far, channel, workOff } = withSides({
     history: { messages: 100, bytes: 1_000_000, ageMs: 3_600_000 },
