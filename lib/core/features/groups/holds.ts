@@ -15,7 +15,7 @@ import { HoldIndex } from './hold-index.js';
 import { type HoldParts, HoldSpread } from './hold-spread.js';
 import { GROUP_PREFIX } from './names.js';
 import { readRecords } from './open-records.js';
-import { recheckedUpTo } from './saved-ledger.js';
+import { isEmptyRange, rangeOf } from './saved-ledger.js';
 import { GroupStorage, type SavedGroup } from './storage.js';
 
 const CHECK_MS = 250;
@@ -158,10 +158,10 @@ export class GroupHolds {
 
   /** The stamp from which the group's rechecks still have to read; infinity if they are finished. */
   #recheckedFrom(group: string, { ledger }: SavedGroup): number {
-    const { began, rechecked } = ledger.ahead ?? ledger;
+    const saved = ledger.ahead ?? ledger;
     const storage = new GroupStorage(this.#parts, group);
-    const cursors = storage.recheckKeys.map((key) => recheckedUpTo(storage.readRecheck(key), rechecked?.[key], began));
-    return Math.min(...cursors.flatMap((cursor) => cursor?.stamp ?? []));
+    const ranges = storage.recheckKeys.map((key) => saved.rechecks?.[key] ?? rangeOf(storage.readRecheck(key), saved));
+    return Math.min(...ranges.filter((range) => !isEmptyRange(range)).map(({ after }) => after.stamp));
   }
 }
 

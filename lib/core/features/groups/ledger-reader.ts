@@ -32,6 +32,7 @@ export class LedgerReader {
   readonly #ledger: GroupLedger;
   readonly #listener: ReadListener;
   #state: ReadState = { kind: 'idle' };
+  #sharedBy = '';
   #readsBegun = 0;
   /** The last read that either caught up with the newest messages, or found the group too far behind to catch up. */
   #lastCatchUp = { readNumber: 0, beganAt: Number.NEGATIVE_INFINITY };
@@ -68,14 +69,23 @@ export class LedgerReader {
     const thisRead = { readNumber: ++this.#readsBegun, beganAt: now };
     const waitMs = kind === 'following' ? TIMEOUTS.pollWaitMs : 0;
     const query = { choice, after: formatPlace(ledger.readUpTo), limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
-    const cancel = this.#reads.read({ ...query, rereadUpTo: ledger.handedOutUpTo }, (result) => {
-      this.#state = { kind: result.ok && result.value.hasMore ? 'behind' : 'idle' };
-      if (!result.ok) return this.#listener.onFailed(result.error);
-      this.#listener.onPage(result.value);
-      const isFarBehind = !ledger.hasRoom || (ledger.isLoaded && ledger.deferred.size > 0);
-      if (!result.value.hasMore || isFarBehind) this.#lastCatchUp = thisRead;
-    });
+    const cancel = this.#reads.read(
+      { ...query, rereadUpTo: ledger.handedOutUpTo, sharedBy: this.#sharedBy },
+      (result) => {
+        this.#state = { kind: result.ok && result.value.hasMore ? 'behind' : 'idle' };
+        if (!result.ok) return this.#listener.onFailed(result.error);
+        this.#listener.onPage(result.value);
+        const isFarBehind = !ledger.hasRoom || (ledger.isLoaded && ledger.deferred.size > 0);
+        if (!result.value.hasMore || isFarBehind) this.#lastCatchUp = thisRead;
+      },
+    );
     this.#state = { kind, cancel };
+  }
+
+  /** Call it with a unique name when a node has returned, because the window of the old stream may lack its entries. */
+  useNewStream(name: string): void {
+    this.#sharedBy = name;
+    this.cancel();
   }
 
   cancel(): void {

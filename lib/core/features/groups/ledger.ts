@@ -15,7 +15,14 @@ import { type AttemptSettings, isLastTry, waitMsAfter } from './attempts.js';
 import { hasPassedThrough, retriedJsonOf } from './dead-letters.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
 import { RecordsWriter, readDueTimes, readRecords } from './open-records.js';
-import { acknowledgedUpTo, type ChannelCursor, type SavedLedger, withSkipped } from './saved-ledger.js';
+import {
+  acknowledgedUpTo,
+  type ChannelCursor,
+  earlierPlace,
+  type PlaceRange,
+  type SavedLedger,
+  withSkipped,
+} from './saved-ledger.js';
 import { type Outcome, type Settlement, WorkerResults } from './settlement.js';
 import type { GroupSettings } from './storage.js';
 
@@ -81,7 +88,7 @@ const recordsWriter = new RecordsWriter(1_024);
 export class GroupLedger {
   /** See `SavedLedger` for these two. */
   readonly began: number | undefined;
-  readonly rechecked: Map<string, PatternPlace>;
+  readonly rechecks: Map<string, PlaceRange>;
   /** Sorted by place. Invariant: each task is also in the queue of its channel, and counts in `#bytes`. */
   #tasks: Task[] = [];
   /**
@@ -119,7 +126,10 @@ export class GroupLedger {
     const saved = stored.ahead ?? stored;
     const { upTo, open, due = '', leases, setAside } = saved;
     this.began = saved.began;
-    this.rechecked = new Map(Object.entries(saved.rechecked ?? {}));
+    this.rechecks = new Map();
+    // all that follows `upTo` is about to be read anyway
+    for (const [key, range] of Object.entries(saved.rechecks ?? {}))
+      this.rechecks.set(key, { after: range.after, upTo: earlierPlace(range.upTo, upTo) });
     this.#settings = settings;
     this.#deferred = new Map(stored.ahead?.skipped);
     this.#deadLetterChannel = deadLetterChannel;
@@ -195,8 +205,8 @@ export class GroupLedger {
     const due = dueTimes.length === 0 ? undefined : recordsWriter.dueTimes(dueTimes);
     const savedLeases = leases.map((lease) => lease.toSaved());
     const saved = { upTo: placeOf(this.#handedOutUpTo), open, due, leases: savedLeases, setAside: this.#deadLetters };
-    const rechecked = this.rechecked.size === 0 ? undefined : Object.fromEntries(this.rechecked);
-    return withSkipped({ ...saved, began: this.began, rechecked }, this.skipped);
+    const rechecks = this.rechecks.size === 0 ? undefined : Object.fromEntries(this.rechecks);
+    return withSkipped({ ...saved, began: this.began, rechecks }, this.skipped);
   }
 
   // reading

@@ -6,18 +6,12 @@
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
-import {
-  comparePlaces,
-  formatPlace,
-  type PatternPlace,
-  parsePlace,
-  placeAfter,
-} from '../../../wire/position/pattern-position.js';
+import { comparePlaces, formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import type { GroupLedger } from './ledger.js';
-import { type Recheck, recheckedUpTo } from './saved-ledger.js';
+import { earlierPlace, isEmptyRange, type PlaceRange, type Recheck, rangeOf } from './saved-ledger.js';
 import type { GroupStorage } from './storage.js';
 
 /** A read begins only if the ledger has room for a whole page. */
@@ -30,8 +24,8 @@ export class Rechecks {
   readonly #storage: GroupStorage;
   readonly #ledger: GroupLedger;
   readonly #onRead: ResultCallback<void>;
-  /** The parsed requests, by their keys. */
-  #requests = new Map<string, Recheck>();
+  /** The parsed requests, by their keys. Invariant: after `findRequests`, the ledger has a range for each, and no others. */
+  readonly #requests = new Map<string, Recheck>();
   /** The pending read, with the deletions seen since it began, which its page may not reflect. */
   #read: { readonly cancel: () => void; readonly deletions: PatternItem[] } | null = null;
 
@@ -42,47 +36,63 @@ export class Rechecks {
     this.#onRead = onRead;
   }
 
+  /** A name for the present set of requests. */
+  get name(): string {
+    return [...this.#requests.keys()].join();
+  }
+
+  /** Returns whether there are new requests. Each ends where the main read is now, which covers the rest. */
+  findRequests(): boolean {
+    const { began, handedOutUpTo, isLoaded, readUpTo, rechecks } = this.#ledger;
+    const keys = this.#storage.recheckKeys;
+    for (const key of rechecks.keys()) {
+      if (keys.includes(key)) continue;
+      rechecks.delete(key);
+      this.#requests.delete(key);
+    }
+    const added = keys.filter((key) => !this.#requests.has(key));
+    for (const key of added) {
+      const recheck = this.#storage.readRecheck(key);
+      this.#requests.set(key, recheck);
+      if (!rechecks.has(key)) rechecks.set(key, rangeOf(recheck, { began, upTo: isLoaded ? readUpTo : handedOutUpTo }));
+    }
+    return added.length > 0;
+  }
+
   /** Begins the next read if one is due. The ledger must be loaded. @throws HalodError `bad-position` */
   advance(choice: ChannelChoice): void {
     const ledger = this.#ledger;
-    const keys = this.#storage.recheckKeys;
-    if (this.#read !== null || keys.length + ledger.rechecked.size === 0) return;
-    this.#requests = new Map(keys.map((key) => [key, this.#requests.get(key) ?? this.#storage.readRecheck(key)]));
-    for (const key of ledger.rechecked.keys()) if (!this.#requests.has(key)) ledger.rechecked.delete(key);
     for (const [key, recheck] of this.#requests) {
-      const cursor = recheckedUpTo(recheck, ledger.rechecked.get(key), ledger.began);
-      if (cursor === null && recheck.upTo < ledger.readUpTo.stamp - KEPT) this.#storage.removeRecheck(key);
-      if (cursor === null || comparePlaces(cursor, ledger.readUpTo) >= 0) continue;
-      if (ledger.roomForMissed >= PAGE_ITEMS) this.#readPage(key, cursor, choice);
-      return;
+      const range = ledger.rechecks.get(key)!;
+      if (isEmptyRange(range)) {
+        if (recheck.upTo < ledger.readUpTo.stamp - KEPT) this.#storage.removeRecheck(key);
+      } else if (this.#read === null && ledger.roomForMissed >= PAGE_ITEMS) this.#readPage(key, range, choice);
     }
   }
 
-  #readPage(key: string, cursor: PatternPlace, choice: ChannelChoice): void {
-    const recheck = this.#requests.get(key)!;
-    const query = { choice, after: formatPlace(cursor), limit: PAGE_ITEMS, waitMs: 0, isSoleReader: true };
+  #readPage(key: string, range: PlaceRange, choice: ChannelChoice): void {
+    const query = { choice, after: formatPlace(range.after), limit: PAGE_ITEMS, waitMs: 0, isSoleReader: true };
     const deletions: PatternItem[] = [];
-    // the windows of the main read, and of earlier requests, may be older than the node's return
-    const cancel = this.#reads.read({ ...query, rereadUpTo: placeAfter(recheck.upTo), sharedBy: key }, (result) => {
+    const cancel = this.#reads.read({ ...query, rereadUpTo: range.upTo, sharedBy: `past of ${key}` }, (result) => {
       this.#read = null;
-      if (result.ok && this.#ledger.roomForMissed >= PAGE_ITEMS) this.#onPage(key, recheck, result.value, deletions);
+      if (result.ok) this.#onPage(key, range, result.value, deletions);
       this.#onRead(result.ok ? { ok: true, value: undefined } : result);
     });
     this.#read = { cancel, deletions };
   }
 
-  #onPage(key: string, { upTo, logs }: Recheck, page: PatternPage, deletions: readonly PatternItem[]): void {
-    const ends = [parsePlace(page.position), this.#ledger.readUpTo, placeAfter(upTo)];
-    const { stamp, rank } = ends.sort(comparePlaces)[0]!;
-    const starts = new Map(logs.map(([slot, log, from]) => [`${slot} ${log}`, from]));
-    const isNamed = (item: PatternItem): boolean => {
+  #onPage(key: string, { upTo }: PlaceRange, page: PatternPage, deletions: readonly PatternItem[]): void {
+    const recheck = this.#requests.get(key);
+    if (recheck === undefined || this.#ledger.roomForMissed < page.items.length) return;
+    const starts = new Map(recheck.logs.map(([slot, log, from]) => [`${slot} ${log}`, from]));
+    const isMissed = (item: PatternItem): boolean => {
       const entry = fieldsOf(item);
-      // a late entry also comes at its later place, which the main read covers
-      return entry?.stamp === item.stamp && item.stamp >= (starts.get(`${item.rank} ${entry.log}`) ?? upTo + 1);
+      // a late entry also comes at its later place, which is left to the main read
+      if (entry?.stamp !== item.stamp || comparePlaces(item, upTo) > 0) return false;
+      return item.stamp >= (starts.get(`${item.rank} ${entry.log}`) ?? Number.POSITIVE_INFINITY);
     };
-    const missed = page.items.filter((item) => comparePlaces(item, { stamp, rank }) <= 0 && isNamed(item));
-    this.#ledger.addMissed(missed, deletions);
-    this.#ledger.rechecked.set(key, { stamp, rank });
+    this.#ledger.addMissed(page.items.filter(isMissed), deletions);
+    this.#ledger.rechecks.set(key, { after: earlierPlace(parsePlace(page.position), upTo), upTo });
   }
 
   /** Call it with the items of the main read, so that a pending read learns of deletions. */

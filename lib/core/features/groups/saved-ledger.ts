@@ -24,8 +24,8 @@ export interface SavedLedger {
   readonly setAside: number;
   /** The group is owed nothing up to this stamp. Ledgers that an earlier release has written lack it. */
   readonly began?: number | undefined;
-  /** How far each `Recheck` has come, by its key. */
-  readonly rechecked?: Readonly<Record<string, PatternPlace>> | undefined;
+  /** What each `Recheck` still has to read, by its key. */
+  readonly rechecks?: Readonly<Record<string, PlaceRange>> | undefined;
   /**
    * The real ledger, if it has skipped messages of deferred channels (deep-channels.ts). An owner of an older release
    * ignores this field. For such an owner, the fields above give a position before all open and skipped messages, so it
@@ -43,18 +43,30 @@ export interface Recheck {
   readonly logs: readonly (readonly [slot: Slot, log: LogId, from: number])[];
 }
 
+export interface PlaceRange {
+  readonly after: PatternPlace;
+  readonly upTo: PatternPlace;
+}
+
 export function emptyLedger(upTo: PatternPlace): SavedLedger {
   return { upTo, open: '', leases: [], setAside: 0, began: upTo.stamp };
 }
 
-/** The place from which a recheck continues; null if it is finished. */
-export function recheckedUpTo(
-  { upTo, logs }: Recheck,
-  saved: PatternPlace | undefined,
-  began = 0,
-): PatternPlace | null {
-  const cursor = saved ?? placeAfter(Math.max(began, 1, Math.min(...logs.map(([, , from]) => from - 1))));
-  return comparePlaces(cursor, placeAfter(upTo)) < 0 ? cursor : null;
+/** What a recheck has to read of a group that has got to `upTo`. */
+export function rangeOf(recheck: Recheck, { began = 0, upTo }: Pick<SavedLedger, 'began' | 'upTo'>): PlaceRange {
+  const from = Math.min(...recheck.logs.map(([, , stamp]) => stamp));
+  // a read after the stamp 0 would begin now
+  return { after: placeAfter(Math.max(1, began, from - 1)), upTo: earlierPlace(placeAfter(recheck.upTo), upTo) };
+}
+
+export function isEmptyRange({ after, upTo }: PlaceRange): boolean {
+  return comparePlaces(after, upTo) >= 0;
+}
+
+/** Returns only the place, without the other fields of a position or an item. */
+export function earlierPlace(a: PatternPlace, b: PatternPlace): PatternPlace {
+  const { stamp, rank } = comparePlaces(a, b) < 0 ? a : b;
+  return { stamp, rank };
 }
 
 export function withSkipped(ledger: SavedLedger, skipped: readonly ChannelCursor[]): SavedLedger {
