@@ -268,7 +268,7 @@ export class Group {
   *#advance(): Work {
     this.#isScheduled = false;
     if (!this.isCurrent) return this.end();
-    if (this.#rechecks.findRequests()) this.#reader.useNewStream(this.#rechecks.name);
+    if (this.#rechecks.findRequests()) this.#reader.setOptions(this.#rechecks.optionsOfMainRead);
     if (this.#phase === 'running') {
       this.#serveCalls();
       this.#deadLetters.publishDue(this.#reader);

@@ -4,7 +4,7 @@ import type { ErrorBody } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { formatPlace } from '../../../wire/position/pattern-position.js';
-import type { PatternPage, PatternReads } from '../patterns/reads.js';
+import type { PatternPage, PatternQuery, PatternReads } from '../patterns/reads.js';
 import { type GroupLedger, OPEN_TASKS_MAX } from './ledger.js';
 
 /** If the last read is older than this, the group reads again before it passes a message on, which may have been deleted since. */
@@ -21,6 +21,8 @@ type ReadState =
   /** A read is under way that waits for new messages. Its silence proves nothing, so a catch-up replaces it. */
   | { readonly kind: 'following'; readonly cancel: () => void };
 
+export type MainReadOptions = Pick<PatternQuery, 'sharedBy' | 'unhiddenUpTo'>;
+
 interface ReadListener {
   /** Must add the page to the ledger. */
   onPage(page: PatternPage): void;
@@ -32,7 +34,7 @@ export class LedgerReader {
   readonly #ledger: GroupLedger;
   readonly #listener: ReadListener;
   #state: ReadState = { kind: 'idle' };
-  #sharedBy = '';
+  #options: MainReadOptions = {};
   #readsBegun = 0;
   /** The last read that either caught up with the newest messages, or found the group too far behind to catch up. */
   #lastCatchUp = { readNumber: 0, beganAt: Number.NEGATIVE_INFINITY };
@@ -69,22 +71,19 @@ export class LedgerReader {
     const thisRead = { readNumber: ++this.#readsBegun, beganAt: now };
     const waitMs = kind === 'following' ? TIMEOUTS.pollWaitMs : 0;
     const query = { choice, after: formatPlace(ledger.readUpTo), limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
-    const cancel = this.#reads.read(
-      { ...query, rereadUpTo: ledger.handedOutUpTo, sharedBy: this.#sharedBy },
-      (result) => {
-        this.#state = { kind: result.ok && result.value.hasMore ? 'behind' : 'idle' };
-        if (!result.ok) return this.#listener.onFailed(result.error);
-        this.#listener.onPage(result.value);
-        const isFarBehind = !ledger.hasRoom || (ledger.isLoaded && ledger.deferred.size > 0);
-        if (!result.value.hasMore || isFarBehind) this.#lastCatchUp = thisRead;
-      },
-    );
+    const cancel = this.#reads.read({ ...query, ...this.#options, rereadUpTo: ledger.handedOutUpTo }, (result) => {
+      this.#state = { kind: result.ok && result.value.hasMore ? 'behind' : 'idle' };
+      if (!result.ok) return this.#listener.onFailed(result.error);
+      this.#listener.onPage(result.value);
+      const isFarBehind = !ledger.hasRoom || (ledger.isLoaded && ledger.deferred.size > 0);
+      if (!result.value.hasMore || isFarBehind) this.#lastCatchUp = thisRead;
+    });
     this.#state = { kind, cancel };
   }
 
-  /** Call it with a unique name when a node has returned, because the window of the old stream may lack its entries. */
-  useNewStream(name: string): void {
-    this.#sharedBy = name;
+  /** Withdraws the read that is under way, which has the old options. */
+  setOptions(options: MainReadOptions): void {
+    this.#options = options;
     this.cancel();
   }
 

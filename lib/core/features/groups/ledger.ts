@@ -352,11 +352,15 @@ export class GroupLedger {
 
   /** Adds entries up to `readUpTo` that the main read may have missed. `deletions` are as for `refill`. */
   addMissed(items: readonly PatternItem[], deletions: readonly PatternItem[]): void {
-    // a task may have its entry at a later place
     const nameOf = (item: PatternItem): string => `${item.channel} ${fieldsOf(item)?.stamp}`;
-    const open = new Set(this.#tasks.map(({ item }) => nameOf(item)));
-    for (const item of items)
-      if (!open.has(nameOf(item)) && !this.#isDeferred(item) && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
+    const missed = new Map(items.map((item) => [nameOf(item), item]));
+    const ofMissed = this.#tasks.filter(({ item }) => missed.has(nameOf(item)));
+    const isAtLaterPlace = ({ item }: Task): boolean => fieldsOf(item)!.stamp !== item.stamp;
+    for (const task of ofMissed) if (!isAtLaterPlace(task)) missed.delete(nameOf(task.item));
+    for (const item of missed.values())
+      if (!this.#isDeferred(item) && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
+    // a later place may exist only in one node's memory, so the entry's own place replaces it
+    this.#remove(ofMissed.filter((task) => isAtLaterPlace(task) && task.lease === null));
     this.#tasks.sort(byPlace);
     for (const { tasks } of this.#queues.values()) tasks.sort(byPlace);
     for (const deletion of deletions) this.#dropDeleted(deletion);

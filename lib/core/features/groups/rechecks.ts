@@ -11,6 +11,7 @@ import type { ResultCallback } from '../../runtime/result.js';
 import { fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import type { GroupLedger } from './ledger.js';
+import type { MainReadOptions } from './ledger-reader.js';
 import { earlierPlace, isEmptyRange, type PlaceRange, type Recheck, rangeOf } from './saved-ledger.js';
 import type { GroupStorage } from './storage.js';
 
@@ -36,9 +37,10 @@ export class Rechecks {
     this.#onRead = onRead;
   }
 
-  /** A name for the present set of requests. */
-  get name(): string {
-    return [...this.#requests.keys()].join();
+  /** What the main read needs so that it misses no job of the present requests. The old stream's window may lack some. */
+  get optionsOfMainRead(): MainReadOptions {
+    const unhiddenUpTo = Math.max(...[...this.#requests.values()].map(({ upTo }) => upTo));
+    return { sharedBy: [...this.#requests.keys()].join(), unhiddenUpTo };
   }
 
   /** Returns whether there are new requests. Each ends where the main read is now, which covers the rest. */

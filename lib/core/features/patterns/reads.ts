@@ -81,6 +81,8 @@ export interface PatternQuery {
    * come at both their places (late-places.ts).
    */
   readonly rereadUpTo?: PatternPlace | undefined;
+  /** Up to this stamp, a late entry comes at its own place even if the reader is owed its later one, which may get lost. */
+  readonly unhiddenUpTo?: number;
   /** Only reads with the same value share their streams. */
   readonly sharedBy?: string;
   /** A stream that is opened for this read counts for this user. Absent for the app. */
@@ -109,6 +111,7 @@ interface Read {
   /** The reader follows new messages, rather than asking once for what is stored. */
   readonly isFollowing: boolean;
   readonly rereadUpTo: PatternPlace | undefined;
+  readonly unhiddenUpTo: number;
   readonly user: string;
   /** The id of the last stream that was opened before this read began to wait for a stream. */
   lastStreamId: number;
@@ -183,7 +186,17 @@ export class PatternReads {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    { choice, after, limit, waitMs, rereadUpTo, sharedBy = '', isSoleReader = false, user = APP_USER }: PatternQuery,
+    {
+      choice,
+      after,
+      limit,
+      waitMs,
+      rereadUpTo,
+      unhiddenUpTo = 0,
+      sharedBy = '',
+      isSoleReader = false,
+      user = APP_USER,
+    }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
@@ -202,6 +215,7 @@ export class PatternReads {
       isSoleReader,
       isFollowing: isSoleReader || waitMs > 0,
       rereadUpTo,
+      unhiddenUpTo,
       user,
       lastStreamId: this.#lastStreamId,
       limit,
@@ -483,7 +497,7 @@ export class PatternReads {
       const gap = this.#epochs.mark(gapItem(stamp, rank, ALL_CHANNELS, isInFuture ? 'unknown' : 'lost'));
       return { items: [gap], position: formatPlace(gap), hasMore: true };
     }
-    const page = stream.page(read.after!, read.limit, read.rereadUpTo);
+    const page = stream.page(read.after!, read.limit, read);
     // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
     const wanted = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
     const items = read.isSoleReader ? wanted : this.#epochs.markShared(wanted);

@@ -16,7 +16,7 @@ import {
   withHorizon,
 } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
-import { ALL_CHANNELS, entryOf, FROM_NOW, RANKS } from './items.js';
+import { ALL_CHANNELS, entryOf, FROM_NOW, fieldsOf, RANKS } from './items.js';
 import { LatePlaces } from './late-places.js';
 import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
@@ -36,6 +36,11 @@ export interface StreamSettings {
   readonly clusterBeganAt: number;
   /** After an error the stream must be rewound or closed. */
   onRoundEnded(error: ErrorBody | null): void;
+}
+
+interface PageOptions {
+  readonly rereadUpTo: PatternPlace | undefined;
+  readonly unhiddenUpTo: number;
 }
 
 interface Owner {
@@ -106,10 +111,18 @@ export class PatternStream {
     return this.#window?.reaches(place) === true && comparePlaces(this.#validFrom, place) <= 0;
   }
 
-  /** Up to `limit` items for a reader at this position, and the position after them. `rereadUpTo`: see `PatternQuery`. */
-  page(after: PatternPlace, limit: number, rereadUpTo?: PatternPlace): { items: PatternItem[]; end: PatternPlace } {
+  /** Up to `limit` items for a reader at this position, and the position after them. `PatternQuery` explains the options. */
+  page(
+    after: PatternPlace,
+    limit: number,
+    { rereadUpTo, unhiddenUpTo }: PageOptions,
+  ): { items: PatternItem[]; end: PatternPlace } {
     const isReread = (place: PatternPlace): boolean =>
       rereadUpTo !== undefined && comparePlaces(place, rereadUpTo) <= 0;
+    const isUnhidden = (item: PatternItem): boolean =>
+      isReread(item)
+        ? item.rank !== RANKS.rollback
+        : item.stamp <= unhiddenUpTo && fieldsOf(item)?.stamp === item.stamp;
     const knownUpTo = Math.min(...this.#owners.map((owner) => owner.knownUpTo));
     let horizon = this.#late.horizonAt(isReread(after) ? rereadUpTo! : after, knownUpTo);
     const horizonFor = (place: PatternPlace): number => {
@@ -118,7 +131,7 @@ export class PatternStream {
       return horizon.stamp;
     };
     const { items, end } = this.#window!.page(after, limit, (item) => {
-      const isElsewhere = this.#late.hides(item, horizonFor(item)) && (!isReread(item) || item.rank === RANKS.rollback);
+      const isElsewhere = this.#late.hides(item, horizonFor(item)) && !isUnhidden(item);
       return isElsewhere || isGapOfReadEntry(item, after) ? null : withHorizon(item, horizon.stamp);
     });
     return { items, end: withHorizon(this.#positionAt(end), horizonFor(end)) };

@@ -271,6 +271,9 @@ function lostInPartition(seed: number): string[] {
       const number = random.below(100);
       const [job, channel] = [`${number}`, CHANNELS[number % 30]!];
       if (cluster.send(job, { channel, explicitId: job }, node).ok) lost.add(job);
+      // so many that only the memory of one node has their later places
+      const burst = Array.from({ length: random.chance(0.1) ? 150 : 0 }, (_, i) => `${job} at ${cluster.now}, ${i}`);
+      for (const one of burst) if (cluster.send(one, { channel }, node).ok) lost.add(one);
       cluster.run(random.below(400));
       if (!isWorking[side] || random.chance(0.5)) continue;
       try {
@@ -298,7 +301,8 @@ function lostInPartition(seed: number): string[] {
   act([near]);
   for (const node of restarted) cluster.restart(node);
   cluster.rejoin();
-  if (random.chance(0.5)) cluster.kill(random.pick(cluster.live));
+  act([cluster.live]);
+  if (random.chance(0.7)) cluster.kill(random.pick(cluster.live));
   cluster.run(15_000);
   for (const job of workOffAt(cluster, cluster.live[0]!)) done.add(job);
   return [...lost].filter((job) => !done.has(job));
