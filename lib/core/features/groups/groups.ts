@@ -3,7 +3,7 @@
 import { HalodError } from '../../../base/errors.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { ChannelChoice, PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { placeAfter } from '../../../wire/position/pattern-position.js';
 import type { LoneStart } from '../../cluster/lone-start.js';
 import type { PatternReads } from '../patterns/reads.js';
@@ -82,7 +82,7 @@ export class Groups {
     };
     // what precedes a deletion was handled or given up, and a read from before the cluster's start would get a gap
     const earliest = Math.max(
-      since ?? present.stamp,
+      Math.min(since ?? present.stamp, this.#neededAfter(group, choice)),
       storage.beforeDeletion,
       this.#parts.clock.beganAt * STAMPS_PER_MS,
     );
@@ -101,6 +101,16 @@ export class Groups {
     const isCreated = existing === null && storage.read() !== null;
     if (isCreated) this.#parts.channels.store.lone.onGroupCreated(group, new Selection(choice), after.stamp);
     if (isRunning) running.onSettingsWritten();
+  }
+
+  /**
+   * A group that is not stored here may still have a hold, if all holders of its channel are away or lost. If it is
+   * created again, it must begin where that hold does, or it would skip its waiting jobs. Infinity without such a hold.
+   */
+  #neededAfter(group: string, choice: ChannelChoice): number {
+    const backlog = [...this.#parts.channels.store.holds.backlogs].find(({ hold }) => hold.group === group);
+    const isSameGroup = backlog !== undefined && mismatchOf(group, backlog.hold.choice, choice) === null;
+    return isSameGroup ? backlog.oldestStamp - 1 : Number.POSITIVE_INFINITY;
   }
 
   #load(name: string, storage: GroupStorage): Group | null {
