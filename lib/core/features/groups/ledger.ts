@@ -25,6 +25,7 @@ import {
 } from './saved-ledger.js';
 import { type Outcome, type Settlement, WorkerResults } from './settlement.js';
 import type { GroupSettings } from './storage.js';
+import { isAtLaterPlace, nameOfEntry, TakenEntries } from './taken-entries.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 export const OPEN_TASKS_MAX = 4_000;
@@ -89,6 +90,8 @@ export class GroupLedger {
   /** See `SavedLedger` for these two. */
   readonly began: number | undefined;
   readonly rechecks: Map<string, PlaceRange>;
+  /** The entries that were finished at a later place, or that a recheck has added. */
+  readonly taken = new TakenEntries();
   /** Sorted by place. Invariant: each task is also in the queue of its channel, and counts in `#bytes`. */
   #tasks: Task[] = [];
   /**
@@ -220,7 +223,7 @@ export class GroupLedger {
       if (this.#isDeferred(item)) continue;
       const isNew = isLoaded || comparePlaces(item, this.#handedOutUpTo) > 0;
       const record = isNew ? UNTRIED : this.#takeRecordOf(item);
-      if (record === undefined) continue;
+      if (record === undefined || (isNew && isAtLaterPlace(item) && this.taken.has(item))) continue;
       if (isForWorkers) this.#addTask(item, record);
       // a leased value that was deleted meanwhile is read again as the removal of its key, which is not work
       else if (record.lease !== null) this.#addPlaceholder(item, item.channel, record);
@@ -352,15 +355,16 @@ export class GroupLedger {
 
   /** Adds entries up to `readUpTo` that the main read may have missed. `deletions` are as for `refill`. */
   addMissed(items: readonly PatternItem[], deletions: readonly PatternItem[]): void {
-    const nameOf = (item: PatternItem): string => `${item.channel} ${fieldsOf(item)?.stamp}`;
-    const missed = new Map(items.map((item) => [nameOf(item), item]));
-    const ofMissed = this.#tasks.filter(({ item }) => missed.has(nameOf(item)));
-    const isAtLaterPlace = ({ item }: Task): boolean => fieldsOf(item)!.stamp !== item.stamp;
-    for (const task of ofMissed) if (!isAtLaterPlace(task)) missed.delete(nameOf(task.item));
-    for (const item of missed.values())
-      if (!this.#isDeferred(item) && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
+    const missed = new Map(items.filter((item) => !this.taken.has(item)).map((item) => [nameOfEntry(item), item]));
+    const open = this.#tasks.filter(({ item }) => missed.has(nameOfEntry(item)));
+    for (const { item } of open) if (fieldsOf(item)!.stamp === item.stamp) missed.delete(nameOfEntry(item));
+    for (const item of missed.values()) {
+      if (this.#isDeferred(item) || !this.#isForWorkers(item)) continue;
+      this.#addTask(item, UNTRIED);
+      this.taken.add(item);
+    }
     // a later place may exist only in one node's memory, so the entry's own place replaces it
-    this.#remove(ofMissed.filter((task) => isAtLaterPlace(task) && task.lease === null));
+    this.#remove(open.filter(({ item, lease }) => missed.has(nameOfEntry(item)) && lease === null));
     this.#tasks.sort(byPlace);
     for (const { tasks } of this.#queues.values()) tasks.sort(byPlace);
     for (const deletion of deletions) this.#dropDeleted(deletion);
@@ -533,6 +537,7 @@ export class GroupLedger {
       return false;
     });
     if (lease.tasks.length === 0) this.#leases.delete(lease.receipt);
+    for (const { item } of finished) if (isAtLaterPlace(item)) this.taken.add(item);
     const served = new Set(finished.map(({ queue }) => queue));
     this.#remove(finished);
     const copy = this.#gapCopies.get(lease);

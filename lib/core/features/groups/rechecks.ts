@@ -51,6 +51,7 @@ export class Rechecks {
       if (keys.includes(key)) continue;
       rechecks.delete(key);
       this.#requests.delete(key);
+      this.#ledger.taken.clear();
     }
     const added = keys.filter((key) => !this.#requests.has(key));
     for (const key of added) {

@@ -210,6 +210,58 @@ test('more jobs than a ledger holds come once and in order, although the group c
   t.deepEqual([...got, ...workOffAt(cluster, far[0]!)], jobs);
 });
 
+test('the jobs of a side without workers run once, although they come as late entries too', (t) => {
+  for (const waitMs of [0, 2_000]) {
+    const cluster = new PatternCluster(5);
+    cluster.putGroup('job:*', LEASE_MS);
+    const near = cluster.ownerOf(GROUP_CHANNEL);
+    const far = cluster.live.filter((node) => node !== near).slice(0, 2);
+    const jobs = Array.from({ length: 6_000 }, (_, i) => i);
+    cluster.isolate(...far);
+    cluster.run(10_000);
+    for (const job of jobs) {
+      cluster.publish(far[0]!, CHANNELS[job % CHANNELS.length]!, job);
+      if (job % 500 === 499) cluster.run(100);
+    }
+    workOffAt(cluster, near);
+
+    cluster.dropsFramesSilently = false;
+    cluster.heal();
+    cluster.runUntil(() => cluster.agreed(5), 60_000);
+    cluster.run(waitMs);
+    const done = workOffAt(cluster, near);
+    cluster.run(3_000);
+    done.push(...workOffAt(cluster, near));
+    t.is(new Set(done).size, jobs.length);
+    // a worker may have a job at its later place in the moment in which the recheck finds it
+    t.true(done.length <= jobs.length + 100, `${done.length} runs`);
+  }
+});
+
+test('a group that is created again while its holders are down keeps its waiting jobs', (t) => {
+  const cluster = new PatternCluster(6, {}, { hasDisks: true });
+  const channels = CHANNELS.slice(0, 40);
+  cluster.putGroup('job:*', LEASE_MS);
+  cluster.send('finished', { channel: CHANNELS[0]! });
+  workOffAt(cluster, cluster.live[0]!);
+  for (const channel of channels) cluster.send(channel, { channel });
+  cluster.run(2_000);
+  const far = holdersOf(cluster, GROUP_CHANNEL);
+  for (const node of far) cluster.kill(node);
+  cluster.run(10_000);
+  t.throws(() => cluster.next(), { code: 'not-found' });
+  cluster.putGroup('job:*', LEASE_MS);
+  const done = workOffAt(cluster, cluster.live[0]!);
+  t.false(done.includes('finished'));
+
+  restartAll(cluster, far);
+  done.push(...workOffAt(cluster, cluster.live[0]!));
+  t.deepEqual(
+    channels.filter((channel) => !done.includes(channel)),
+    [],
+  );
+});
+
 test('a job that is deleted after the partition is not handed out', (t) => {
   const { cluster, far, channel, workOff } = withSides();
   cluster.isolate(...far);
@@ -263,6 +315,10 @@ function lostInPartition(seed: number): string[] {
   cluster.jitterMs = random.pick([0, 5, 50]);
   const lost = new Set<string>();
   const done = new Set<unknown>();
+  // no job may become a dead letter because its leases keep expiring
+  const settings = { choice: matching('job:*'), leaseMs: LEASE_MS, attempts: 100 };
+  const putGroup = (node: TestNode) =>
+    cluster.call((core, answer, now) => core.putGroup('work', settings, answer, now), node);
   const act = (sides: readonly TestNode[][], isWorking = sides.map(() => random.chance(0.6))): void => {
     for (let steps = 12; steps > 0; steps--) {
       const side = random.below(sides.length);
@@ -282,14 +338,13 @@ function lostInPartition(seed: number): string[] {
         cluster.ack(batch, {}, node);
         for (const job of shown(batch.items)) done.add(job);
       } catch (error) {
-        // a side may lack the group
         if (!(error instanceof HalodError)) throw error;
+        // like `consume`, create the group if this side lacks it
+        if (error.code === 'not-found') putGroup(node);
       }
     }
   };
-  // no job may become a dead letter because its leases keep expiring
-  const settings = { choice: matching('job:*'), leaseMs: LEASE_MS, attempts: 100 };
-  cluster.call((core, answer, now) => core.putGroup('work', settings, answer, now));
+  putGroup(cluster.live[0]!);
   act([cluster.live]);
   const far = cluster.live.slice(-2 - random.below(cluster.live.length - 3));
   const near = cluster.live.filter((node) => !far.includes(node));
