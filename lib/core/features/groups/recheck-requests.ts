@@ -7,6 +7,7 @@ import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { Slot } from '../../../wire/ids.js';
 import type { Hold } from '../../../wire/peer/holds.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import type { StampedNote } from '../../log/faults/notes.js';
 import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import type { SlotLog } from '../../log/storage/log.js';
 import type { SlotState } from '../../log/storage/slot.js';
@@ -41,6 +42,8 @@ interface Snapshot {
   readonly holds: ReadonlyMap<string, Hold>;
   /** The last stamp that this node had closed. */
   readonly closed: number;
+  /** The nodes without which it had closed stamps, and since when. */
+  readonly failures: readonly StampedNote<'failed'>[];
 }
 
 interface Return {
@@ -53,7 +56,7 @@ interface Return {
 export class RecheckRequests {
   readonly #parts: RecheckParts;
   readonly #store: ChannelStore;
-  #older: Snapshot = { takenAt: 0, wasOwner: false, stamp: 0, holds: new Map(), closed: 0 };
+  #older: Snapshot = { takenAt: 0, wasOwner: false, stamp: 0, holds: new Map(), closed: 0, failures: [] };
   #newer = this.#older;
   #nextSnapshotAt = 0;
   /** This node's `passed` note, as far as it has been handled. */
@@ -87,6 +90,7 @@ export class RecheckRequests {
       stamp,
       holds: new Map(this.#store.holds.byGroup),
       closed: notes.stampOf({ kind: 'closed', node: self }),
+      failures: notes.ofKind('failed').filter(({ node, stamp }) => stamp > notes.stampOf({ kind: 'back', node })),
     };
   }
 
@@ -123,13 +127,14 @@ export class RecheckRequests {
 
   *#request(back: Return): Work {
     const upTo = this.#parts.notes.takeStamp();
+    const closed = this.#closedWithOtherSide(back.before);
     const byGroup = new Map<string, Map<SlotLog, number>>();
     for (const slot of [...this.#store.slots]) {
       const hadWitness = this.#hadWitness(slot.number, back);
       const logs = slot.logs.filter((log) => this.#isBroughtAlong(log, back));
       for (const channel of logs.length === 0 ? [] : slot.activeChannels)
         for (const { hold } of this.#store.holds.of(channel)) {
-          const from = neededFrom(back.before, hold.group, slot.number, hadWitness);
+          const from = neededFrom(back.before.holds.get(hold.group), closed, slot.number, hadWitness);
           const needed = logs.filter(({ lastStamp }) => Math.min(lastStamp, channel.lastStamp) >= from);
           if (needed.length > 0 && !byGroup.has(hold.group)) byGroup.set(hold.group, new Map());
           for (const log of needed) byGroup.get(hold.group)!.set(log, from);
@@ -143,6 +148,13 @@ export class RecheckRequests {
         yield COST.send;
       }
     }
+  }
+
+  /** The other side has seen nothing of what this node has closed while they were apart. */
+  #closedWithOtherSide({ closed, failures }: Snapshot): number {
+    const { placement, self } = this.#parts;
+    const ofOtherSide = failures.filter(({ node }) => node !== self && placement.listsAsLive(node));
+    return Math.min(closed, ...ofOtherSide.map(({ stamp }) => stamp));
   }
 
   /** Whether a holder of the slot has stayed with the readers. It then had all that this node had committed. */
@@ -170,8 +182,7 @@ export class RecheckRequests {
 }
 
 /** From this stamp on, the slot may have jobs that the group has neither finished nor seen. */
-function neededFrom({ holds, closed }: Snapshot, group: string, slot: Slot, hadWitness: boolean): number {
-  const hold = holds.get(group);
+function neededFrom(hold: Hold | undefined, closed: number, slot: Slot, hadWitness: boolean): number {
   // a group that was created meanwhile knows where it begins
   if (hold === undefined || hold.mode === 'deleted') return closed + 1;
   const from = hold.earlier.find((earlier) => earlier.slot === slot)?.from ?? hold.from;

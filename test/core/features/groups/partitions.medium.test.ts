@@ -364,5 +364,5 @@ function lostInPartition(seed: number): string[] {
 }
 
 test('no acknowledged job is skipped after random partitions', (t) => {
-  for (let seed = 1; seed <= 20; seed++) t.deepEqual(lostInPartition(seed), [], `seed ${seed}`);
+  for (const seed of [...Array(20).keys(), 384]) t.deepEqual(lostInPartition(seed), [], `seed ${seed}`);
 });
