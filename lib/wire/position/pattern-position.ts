@@ -36,6 +36,11 @@ export function streamOf({ via }: PatternPlace): string | undefined {
   return via?.replace(HORIZON, '') || undefined;
 }
 
+/** The position of a reader that is no longer owed a gap. It keeps its horizon or epoch. */
+export function withoutStream({ stamp, rank, via }: PatternPlace): PatternPlace {
+  return { stamp, rank, via: HORIZON.exec(via ?? '')?.[0] };
+}
+
 /**
  * The reader's horizon, or 0 if it has none. The reader gets the late entries that were known by this stamp at their
  * original places (core/features/patterns/late-places.ts).

@@ -113,6 +113,17 @@ const CASES: Readonly<Record<Excuse, Case>> = {
   'gap-for-stray-write': { outages: [ALL_NODES], gap: GAP_OF_ALL, allows: [] },
   'gap-for-deletion': CLEARING,
   'gap-for-retention': SHORT_HISTORY,
+  'gap-for-owed-gap': {
+    ...SHORT_HISTORY,
+    gap: { ...GAP_OF_ALL, to: ['pattern'] },
+    change: ({ writes, readings }) => {
+      const { text } = writes.find(({ calledAt }) => calledAt >= FAULT_AT)!;
+      const { events } = readings.find(({ by }) => by === 'pattern')!;
+      const missed = events.findIndex((event) => event.type === 'message' && event.text === text);
+      events.splice(missed, 1);
+    },
+    allows: ['retention'],
+  },
   'gap-for-overlapping-faults': { outages: [ONE_NODE, { from: FAULT_AT + 1_000 }], gap: GAP_OF_ALL, allows: [] },
   deleted: CLEARING,
   'edited-again': {

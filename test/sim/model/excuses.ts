@@ -16,6 +16,7 @@ export type GapExcuse =
   | 'gap-for-stray-write'
   | 'gap-for-deletion'
   | 'gap-for-retention'
+  | 'gap-for-owed-gap'
   | 'gap-for-overlapping-faults';
 
 export type LossExcuse =

@@ -22,6 +22,7 @@ const QUIET_KEPT_MS = 7 * CHANNEL_KEPT_MS;
 
 interface Facts {
   readonly channels: readonly ChannelModel[];
+  readonly readings: readonly ReaderRecord[];
   readonly rollbacks: readonly Rollback[];
   readonly damagedAt: readonly number[];
   readonly timeline: Timeline;
@@ -97,6 +98,7 @@ export class GapRules {
         ...ofEveryGap,
         'gap-for-kill-in-deploy': () => timeline.hasKilledInDeploy('acks', since, gap.at),
         'gap-for-stray-write': () => channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w))),
+        'gap-for-owed-gap': () => this.#mayReplaceOwedGap(reading, gap, since),
       };
     const recent = channel.writes.filter((write) => isRecent(channel, write));
     if (gap.reason === 'reset')
@@ -115,6 +117,21 @@ export class GapRules {
       'gap-for-deletion': () => missed.some((write) => channel.mayBeCleared(write, gap.at)),
       'gap-for-retention': () => missed.some((write) => !isKeptForGroup(write) && !channel.isRetained(write, gap.at)),
     };
+  }
+
+  /** docs/design/patterns.md: the owners have changed while a pattern's reader was owed a gap for one of its channels. */
+  #mayReplaceOwedGap({ by, user }: ReaderRecord, { at, reason }: GapEvent, since: number): boolean {
+    const { channels, readings, timeline } = this.#facts;
+    if (by !== 'pattern' || reason !== 'unknown' || timeline.isCalm(since, at)) return false;
+    return channels.some((channel) => {
+      const recent = channel.writes.filter((write) => write.calledAt <= at && channel.placedBy(write) >= since);
+      const isRemoved = (write: Write): boolean => !channel.isRetained(write, at) || channel.mayBeCleared(write, at);
+      return readings.some((reading) => {
+        if (reading.by !== by || reading.user !== user || reading.channel !== recent[0]?.channel) return false;
+        const gap = reading.events.find((event): event is GapEvent => event.type === 'gap' && event.at === at);
+        return gap !== undefined && this.#mayHaveMissed(channel, reading, gap, recent).some(isRemoved);
+      });
+    });
   }
 
   /** The writes of which the reader may have missed an entry before the gap. */

@@ -64,6 +64,7 @@ class Judge {
     const progress = new ProgressRules(history, this.#timeline);
     const gaps = new GapRules({
       channels: [...this.#channels.values()],
+      readings,
       rollbacks,
       damagedAt: history.damagedAt,
       timeline: this.#timeline,

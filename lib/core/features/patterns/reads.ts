@@ -17,7 +17,7 @@ import {
   type PatternPlace,
   parsePlace,
   placeAfter,
-  streamOf,
+  withoutStream,
 } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { Channels } from '../../log/channels.js';
@@ -267,8 +267,8 @@ export class PatternReads {
   }
 
   #rewind(served: ServedStream): void {
-    if (served.stream.roundsDone === 0) this.#close(served);
-    else served.stream.rewind();
+    if (served.stream.canRewind) served.stream.rewind();
+    else this.#close(served);
   }
 
   #onRoundEnded(served: ServedStream, error: ErrorBody | null): void {
@@ -497,6 +497,12 @@ export class PatternReads {
       const gap = this.#epochs.mark(gapItem(stamp, rank, ALL_CHANNELS, isInFuture ? 'unknown' : 'lost'));
       return { items: [gap], position: formatPlace(gap), hasMore: true };
     }
+    // a group needs no such gap, because its entries are held
+    if (!read.isSoleReader && stream.claims.mayLackGap(read.after!)) {
+      const { stamp, rank, via } = withoutStream(read.after!);
+      const gap = this.#epochs.mark({ ...gapItem(stamp, rank, ALL_CHANNELS, 'unknown'), via });
+      return { items: [gap], position: formatPlace(gap), hasMore: true };
+    }
     const page = stream.page(read.after!, read.limit, read);
     // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
     const wanted = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
@@ -555,7 +561,7 @@ function failAll(reads: Set<Read>, error: ErrorBody): void {
 function canServe(stream: PatternStream, { after: place, lastStreamId }: Read): boolean {
   const { window, isCatchingUp, roundsDone } = stream;
   // the reader still has gaps to get, which only its own stream has, or a new stream that reads the history again
-  if (place !== null && (streamOf(place) ?? stream.name) !== stream.name && stream.id <= lastStreamId) return false;
+  if (place !== null && stream.claims.isForeign(place) && stream.id <= lastStreamId) return false;
   if (window === null) return place === null;
   if (place === null) return !isCatchingUp;
   const isAtPresent = !isCatchingUp && roundsDone > 0;

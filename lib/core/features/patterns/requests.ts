@@ -82,6 +82,13 @@ export class PatternRequests {
     return this.#parts.placement.owners();
   }
 
+  /** A text that changes with the table, and whenever an owner restarts. */
+  ownership(): string {
+    const { placement, membership } = this.#parts;
+    const processes = this.owners().map((id) => `${id} ${membership.get(id)?.record.generation}`);
+    return [placement.table.iteration, ...processes.sort()].join(' ');
+  }
+
   /** Why no pattern can be read now; null if one can. */
   refusal(): ErrorBody | null {
     const owners = this.owners();

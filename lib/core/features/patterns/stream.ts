@@ -16,6 +16,7 @@ import {
   withHorizon,
 } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
+import { GapClaims } from './gap-claims.js';
 import { ALL_CHANNELS, entryOf, FROM_NOW, fieldsOf, RANKS } from './items.js';
 import { LatePlaces } from './late-places.js';
 import { gather, type PatternRequests } from './requests.js';
@@ -56,6 +57,7 @@ interface Owner {
 const newOwner = (id: NodeId): Owner => ({ id, pending: [], upTo: 0, knownUpTo: 0, hasMore: true });
 
 export class PatternStream {
+  readonly claims: GapClaims;
   readonly #requests: PatternRequests;
   readonly #settings: StreamSettings;
   #owners: readonly Owner[] = [];
@@ -80,6 +82,7 @@ export class PatternStream {
   constructor(requests: PatternRequests, settings: StreamSettings) {
     this.#requests = requests;
     this.#settings = settings;
+    this.claims = new GapClaims(settings.name);
     this.#missedUpTo = settings.clusterBeganAt;
     this.#window = settings.after === FROM_NOW ? null : new ItemWindow(settings.after);
   }
@@ -88,8 +91,9 @@ export class PatternStream {
     return this.#settings.id;
   }
 
-  get name(): string {
-    return this.#settings.name;
+  /** Other owners may not find a gap that is not merged yet, and the window would then have a hole. */
+  get canRewind(): boolean {
+    return this.#roundsDone > 0 && this.#lastGapStamp <= this.#window!.upTo;
   }
 
   /**
@@ -98,7 +102,7 @@ export class PatternStream {
    */
   #positionAt<P extends PatternPlace>(place: P): P {
     const isPastGaps = comparePlaces(place, placeAfter(this.#lastGapStamp)) >= 0;
-    if (!isPastGaps) return { ...place, via: this.name };
+    if (!isPastGaps) return { ...place, via: this.claims.claimAt(place) };
     return place.via === undefined ? place : { ...place, via: undefined };
   }
 
@@ -219,6 +223,7 @@ export class PatternStream {
 
   #onPages(owners: readonly Owner[], pages: readonly PatternMessageOf<'pattern-page'>[]): void {
     this.#owners = owners;
+    if (this.#isOpening) this.claims.onOpened(this.#requests.ownership());
     this.#window ??= new ItemWindow(Math.max(...pages.map(({ upTo }) => upTo)));
     this.#late.trimBefore(this.#window.from.stamp);
     for (const [i, owner] of owners.entries()) {
