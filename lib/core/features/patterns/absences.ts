@@ -193,21 +193,48 @@ export class Absences {
     const checkedUpTo = notes.stampOf({ kind: 'back', node: self });
     notes.raise({ kind: 'back', node: self }, Math.max(failedAt, passedAt));
     if (passedAt <= checkedUpTo) return;
-    const failedToo = this.#failedAt(failedAt);
-    const witnesses = owners.filter((id) => !failedToo.includes(id));
-    const isNamedBy = (names: readonly string[]): boolean =>
-      notes.stampOf({ kind: 'failed', node: self, witnesses: hashOf(names) }) === failedAt;
-    const haveJournals =
-      isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf({ kind: 'forgot', node: id }) < failedAt);
     // If a witness is returning too, both sides of a partition had readers. Unlike `#partitioned`, notes survive a restart.
     const isReturningToo = (node: NodeId): boolean =>
       notes.stampOf({ kind: 'passed', node }) > notes.stampOf({ kind: 'back', node });
+    // Nodes that were absent together return one by one, so a table in between may list one as a witness of another.
+    // The witnesses of their common absence must then pass the check too.
+    const companions = this.#witnessesAt(failedAt, owners).filter(isReturningToo);
+    const togetherAt = this.#lastFailureWith(companions, checkedUpTo) ?? failedAt;
+    const failures = [failedAt, togetherAt];
     notes.addGapIfNeeded({
       type: 'own-return',
-      hasServedApart: this.#aloneUpTo > Math.min(failedAt, passedAt) || witnesses.some(isReturningToo),
-      hasWitnesses: haveJournals || isNamedBy(witnesses.map((id) => this.#processOf(id))),
-      returning: owners.length - witnesses.length,
+      hasServedApart:
+        this.#aloneUpTo > Math.min(togetherAt, passedAt) || this.#witnessesAt(togetherAt, owners).some(isReturningToo),
+      hasWitnesses: failures.every((at) => this.#hasWitnessesOf(at, owners)),
+      returning: Math.max(...failures.map((at) => owners.length - this.#witnessesAt(at, owners).length)),
     });
+  }
+
+  #witnessesAt(failedAt: number, owners: readonly NodeId[]): NodeId[] {
+    const failed = this.#failedAt(failedAt);
+    return owners.filter((id) => !failed.includes(id));
+  }
+
+  /** Whether the owners that closed this stamp without this node are still the other owners, and know what they have closed. */
+  #hasWitnessesOf(failedAt: number, owners: readonly NodeId[]): boolean {
+    const notes = this.#notes;
+    const witnesses = this.#witnessesAt(failedAt, owners);
+    const isNamedBy = (names: readonly string[]): boolean =>
+      notes.stampOf({ kind: 'failed', node: this.#parts.self, witnesses: hashOf(names) }) === failedAt;
+    const haveJournals =
+      isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf({ kind: 'forgot', node: id }) < failedAt);
+    return haveJournals || isNamedBy(witnesses.map((id) => this.#processOf(id)));
+  }
+
+  /** The stamp of the last `failed` notes that are about this node and all the others, and that none of them has checked. */
+  #lastFailureWith(others: readonly NodeId[], checkedUpTo: number): number | undefined {
+    const notes = this.#notes;
+    const after = Math.max(checkedUpTo, ...others.map((node) => notes.stampOf({ kind: 'back', node })));
+    return notes
+      .ofKind('failed')
+      .flatMap(({ node, stamp }) => (node === this.#parts.self && stamp > after ? stamp : []))
+      .sort((a, b) => b - a)
+      .find((at) => this.#witnessesAt(at, others).length === 0);
   }
 
   /** The nodes that were down when the latest `failed` notes were written, and have not returned. */
