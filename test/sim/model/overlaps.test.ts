@@ -31,10 +31,11 @@ const CASES: readonly (readonly [what: string, outages: Outage[], ...overlaps: s
   [
     'two machines that vanish in a deploy, one after the other',
     [deploy(0, 30), vanish(2, 8), vanish(20, 26)],
-    '20 to 26',
+    '20 to 50',
   ],
   ['a machine that vanishes long after another', [deploy(0, 60), vanish(2, 8), vanish(45, 50)]],
-  ['a machine that vanishes while clients are patient after a stall', [stall(0, 10), vanish(40, 45)], '40 to 45'],
+  ['a machine that vanishes while clients are patient after a stall', [stall(0, 10), vanish(40, 45)], '40 to 70'],
+  ['a crash before a vanished machine is noticed', [vanish(0, 1), crash(2, 5)], '2 to 30'],
   ['a crash during a deploy', [deploy(0, 20), crash(5, 8)], '5 to 20'],
 ];
 

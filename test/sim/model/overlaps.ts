@@ -6,6 +6,8 @@ import type { Outage, Period } from './history.js';
 
 /** For 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
 const PATIENT_MS = 34_000;
+/** docs/guarantees.md: recovery takes about half a minute if machines vanish. */
+const VANISHED_MS = 30_000;
 
 /** The periods of overlapping faults. `meetMs` is the time that nodes need to recover from a fault. */
 export function overlapsOf(outages: readonly Outage[], meetMs: number): Period[] {
@@ -16,8 +18,16 @@ export function overlapsOf(outages: readonly Outage[], meetMs: number): Period[]
       .slice(0, i)
       .filter((first) => !areOneFault(first, second))
       .filter((first) => second.from <= first.to + recoveryMs(first, second, meetMs))
-      .map((first) => ({ from: second.from, to: Math.max(first.to, second.to) })),
+      .map((first) => ({ from: second.from, to: Math.max(endOf(first), endOf(second)) })),
   );
+}
+
+/**
+ * An outage ends once no node lists the vanished machines as alive. They may then still count as joining or suspect, and
+ * the takeover after another fault waits for them.
+ */
+function endOf({ from, to, hasVanished }: Outage): number {
+  return hasVanished === true ? Math.max(to, from + VANISHED_MS) : to;
 }
 
 function areOneFault(first: Outage, second: Outage): boolean {
