@@ -52,6 +52,20 @@ test.serial('a deleted job does not return with a node that was down until its c
   t.deepEqual(runJudge(MISSED_DELETION).violations, []);
 });
 
+test.serial(
+  'two nodes that could not serve while they were cut off cause no gap, in whichever order they return',
+  async (t) => {
+    const scenario = makeJudgeScenario(472_123_509, 'swarm');
+    const faults = scenario.faults.slice(63, 65);
+    t.like(faults[1], { kind: 'cut', nodes: [3, 1] });
+    // with the last two seeds, owners with different tables close the same stamp
+    for (const seed of [472_123_509, 472_123_521, 472_123_821, 472_123_893]) {
+      await letAvaReport();
+      t.deepEqual(runJudge({ ...scenario, seed, faults }).violations, []);
+    }
+  },
+);
+
 test.serial('the same seed gives the same run', (t) => {
   const [first, second] = [1, 2].map(() => runJudge(makeJudgeScenario(7, 'swarm')));
   t.is(first!.hash, second!.hash);

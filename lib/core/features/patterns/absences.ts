@@ -210,8 +210,14 @@ export class Absences {
     });
   }
 
+  /**
+   * The owners that did not fail along with this node. Owners with different tables may close the same stamp, so the
+   * hashes must match too.
+   */
   #witnessesAt(failedAt: number, owners: readonly NodeId[]): NodeId[] {
-    const failed = this.#failedAt(failedAt);
+    const notes = this.#notes.ofKind('failed').filter(({ stamp }) => stamp === failedAt);
+    const hashes = notes.flatMap(({ node, witnesses }) => (node === this.#parts.self ? witnesses : []));
+    const failed = notes.flatMap(({ node, witnesses }) => (hashes.includes(witnesses) ? node : []));
     return owners.filter((id) => !failed.includes(id));
   }
 
