@@ -150,7 +150,7 @@ export class Channels {
     this.#strangers = new Strangers(this.copies, ports);
     this.#commitReplay = new CommitReplay(this.store, this.copies, { ...ports, health });
     this.#eviction = new Eviction(this.store, new Succession(this.copies), ports);
-    this.#workRelease = new WorkRelease(this.store, ports);
+    this.#workRelease = new WorkRelease(this.store, { ...ports, health });
     const slotChecks = new SlotChecks(this.store, this.copies);
     this.#slotChecks = slotChecks;
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable, slotChecks });

@@ -219,6 +219,17 @@ export class ClusterHealth {
     return this.#mayCommitAlone(this.awaitedMembers, this.#copies.requiredHolders);
   }
 
+  /**
+   * The part of a slot's copies that this side of a possible partition can store; 1 if it can store all. Its nodes have to
+   * leave the rest of a group's share to the other side, whose jobs they get afterwards.
+   */
+  get shareOfSide(): number {
+    if (!this.mayBeSplit) return 1;
+    const members = this.#copies.table?.members ?? [];
+    const live = members.filter((member) => member.live).length;
+    return Math.min(1, live / Math.min(this.#options.copies, members.length));
+  }
+
   /** Like `mayBeSplit`, but suspected members and absent joiners count too, because the other side may already have declared this side failed. */
   get mayBeSplitting(): boolean {
     return this.#mayCommitAlone(this.#silentMembers(), Math.max(2, this.#options.acks));

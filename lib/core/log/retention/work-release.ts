@@ -5,6 +5,7 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
+import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { GroupBacklog } from '../storage/work/backlog.js';
@@ -23,7 +24,9 @@ const FAILURE = { beforeMs: 90_000, afterMs: 60_000, share: 1 / 8 } as const;
 /** For this long after empty nodes have begun a cluster, they expect that an absent seed may bring groups. */
 const SEED_WAIT_MS = 60_000;
 
-type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn' | 'timeAt' | 'beganAt' | 'hasAbsentSeed'>;
+type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn' | 'timeAt' | 'beganAt' | 'hasAbsentSeed'> & {
+  readonly health: Pick<ClusterHealth, 'shareOfSide'>;
+};
 
 export class WorkRelease {
   readonly #store: ChannelStore;
@@ -47,6 +50,7 @@ export class WorkRelease {
     const isNeeded = (): boolean => store.holds.mayDelayTrimming || store.work.channelCount > 0;
     const check = (now: number): void => {
       this.#checkMissingHolds(now);
+      if (store.holds.hasGroups) store.work.setShareOfSide(ports.health.shareOfSide);
       if (isNeeded() && now >= this.#nextPassAt) this.#pass(COST_PER_SHARE);
     };
     ports.timers.every(INTERVAL_MS, check, isNeeded);

@@ -96,3 +96,27 @@ test('jobs that wait for earlier commits time out like those commits', (t) => {
   cluster.stall(copies, 500);
   t.deepEqual(new Set(jobs.map(({ sent }) => sent.result && codeOf(sent.result))), new Set(['timeout']));
 });
+
+for (const [nodes, cutOff] of [
+  [2, 1],
+  [4, 2],
+  [5, 2],
+] as const) {
+  test(`a group that both sides fill loses no job when ${cutOff} of ${nodes} nodes are cut off`, (t) => {
+    const cluster = new RefusingCluster(nodes);
+    const sides = [cluster.live[0]!, cluster.live.at(-1)!];
+    cluster.run(2_000);
+    cluster.isolate(...cluster.live.slice(-cutOff));
+    cluster.run(10_000);
+    const acknowledged = sides.map((node, side) =>
+      upTo(FLOOD).flatMap((i) => cluster.acknowledgedOf(cluster.sendJobs(node, `job:${i}`, `${side} ${i} `, 1))),
+    );
+    for (const ofSide of acknowledged) t.true(ofSide.length * PADDING.length > MEMORY / 5);
+    const bytesOfAllCopies = acknowledged.flat().length * PADDING.length * Math.min(3, nodes);
+    t.true(bytesOfAllCopies / nodes <= (3 / 4) * MEMORY);
+    cluster.rejoin();
+    const done = cluster.workOff();
+    const lost = acknowledged.flat().filter((id) => !done.includes(id));
+    t.deepEqual(lost, []);
+  });
+}

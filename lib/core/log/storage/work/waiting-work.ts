@@ -42,6 +42,8 @@ export class WaitingWork {
   /** The channels that may have work, each with the `#recountNumber` at which it was last counted or added. */
   readonly #channels = new Map<Channel, number>();
   #recountNumber = 0;
+  /** A `refuse` group is full once it uses this fraction of its share. */
+  #fullFrom = 1;
   /** The `refuse` groups that are full on this node. Each change creates a new set, so that callers can compare by identity. */
   #full: ReadonlySet<string> = new Set();
   /** The full groups that each peer has announced. Invariant: no set is empty. */
@@ -196,8 +198,15 @@ export class WaitingWork {
     return this.#holds.find(channel).some(({ refuses }) => refuses);
   }
 
+  /** See `ClusterHealth.shareOfSide`. */
+  setShareOfSide(share: number): void {
+    if (share === this.#fullFrom) return;
+    this.#fullFrom = share;
+    this.#updateFull();
+  }
+
   #isFull(backlog: GroupBacklog): boolean {
-    return backlog.refuses && this.usedShareOf(backlog) >= 1;
+    return backlog.refuses && this.usedShareOf(backlog) >= this.#fullFrom;
   }
 
   #updateFull(): void {
