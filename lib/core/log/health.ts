@@ -16,6 +16,9 @@ import type { Copies } from './replication/copies.js';
 import type { Lease } from './replication/lease.js';
 import type { SlotLog } from './storage/log.js';
 
+/** As long as a failed node stays a member unless it is forgotten. */
+const FORGOTTEN_SIDE_MS = 15 * 60_000;
+
 /**
  * A node counts as cut off once it has tried for this long to regain its lease. A node that has merely stalled regains
  * it within a few round trips.
@@ -233,6 +236,12 @@ export class ClusterHealth {
   /** Like `mayBeSplit`, but suspected members and absent joiners count too, because the other side may already have declared this side failed. */
   get mayBeSplitting(): boolean {
     return this.#mayCommitAlone(this.#silentMembers(), Math.max(2, this.#options.acks));
+  }
+
+  /** Enough nodes to commit entries were forgotten lately although they were only silent, as after a failed deploy. */
+  mayHaveForgottenSide(now: number): boolean {
+    const recent = [...this.#copies.missingSince].flatMap(([id, since]) => (now - since < FORGOTTEN_SIDE_MS ? id : []));
+    return this.#mayCommitAlone(recent, Math.max(2, this.#options.acks));
   }
 
   #silentMembers(): NodeId[] {

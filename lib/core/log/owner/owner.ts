@@ -266,13 +266,16 @@ export class Owner {
     const isMatchedById = seq === 0 && kind !== 'deletion';
     // entries that are on their way may clear the channel, or give the key to another publisher; `moved` causes a retry
     if ((isMatchedById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
+    // storing a plain message again is safe: history hides it as a duplicate unless a clear arrives in between
+    const mayStoreAgain = (kind ?? key ?? replaces) === undefined && known !== 'removed' && !channel.hasEnded;
     if (isMatchedById && this.#mayHaveBeenCleared(channel, known, firstTriedAt)) {
-      // storing a plain message again is safe: history hides it as a duplicate unless a clear arrives in between
-      const isPlain = (kind ?? key ?? replaces) === undefined;
       // if all holders have failed, this node's copy is outdated, and readers may already have seen the clear
       const isFormerHolder = this.#ports.health.hasLostHolders(channel.slot.number);
-      return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_CLEARED;
+      return mayStoreAgain && !isFormerHolder ? 'store' : MAY_BE_CLEARED;
     }
+    // forgotten nodes have most likely ended, so they are no reason for a refusal
+    const isInDoubt = isMatchedById && mayStoreAgain && this.#ports.health.mayHaveForgottenSide(firstTriedAt);
+    if (isInDoubt && this.#isFromEarlierCall(known, firstTriedAt)) return 'store';
     if (!ifAbsent) return 'duplicate';
     const isRetry = seq > 0 || firstTriedAt < this.#slotsChangedAt;
     if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry, isRetry) ?? 'duplicate';
@@ -290,9 +293,12 @@ export class Owner {
     // while this node has been the owner, only the other side of a partition can have cleared the channel unseen
     const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);
-    const { stamp, isErased } = this.#store.entries.at(known);
-    const isFromEarlierCall = !isErased && stamp < this.#store.stampAt(firstTriedAt);
-    return isFromEarlierCall && mayMissClearing(this.#store.entries.partAt(channel, known));
+    return this.#isFromEarlierCall(known, firstTriedAt) && mayMissClearing(this.#store.entries.partAt(channel, known));
+  }
+
+  #isFromEarlierCall(address: number, firstTriedAt: number): boolean {
+    const { stamp, isErased } = this.#store.entries.at(address);
+    return !isErased && stamp < this.#store.stampAt(firstTriedAt);
   }
 
   /** A new owner first needs all values, to check the rules and to assign a higher version. Until then, `moved` causes retries. */
