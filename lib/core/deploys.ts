@@ -18,6 +18,8 @@ const ASK_INTERVAL_MS = 100;
 const JOIN_WAIT_MS_MAX = 30_000;
 /** A new node becomes ready after this time anyway, because the deploy may be meant to repair the cluster. */
 const READY_WAIT_MS_MAX = 60_000;
+/** A joiner is told again of the members that have gone within this time. */
+const GONE_REPEATED_MS = JOIN_WAIT_MS_MAX + READY_WAIT_MS_MAX;
 /** The log suggests `halod forget` once members have been failed for this long. */
 const ADVICE_AFTER_MS = 10_000;
 
@@ -94,7 +96,11 @@ export class Deploys {
       return;
     // copies do not matter to a newcomer that has no slots yet, and this node may need the newcomer to restore them
     const hasNoSlots = m.isJoining && !placement.listsAsLive(from);
-    if (hasNoSlots || this.#hasAllCopies(now)) network.sendRouting(from, { type: 'copies-done', iteration });
+    if (!hasNoSlots && !this.#hasAllCopies(now)) return;
+    // the newcomer may have heard of a member just after the announcement that it is gone
+    for (const { id, generation, incarnation } of m.isJoining ? membership.goneSince(now - GONE_REPEATED_MS) : [])
+      network.sendRouting(from, { type: 'gone', id, generation, incarnation });
+    network.sendRouting(from, { type: 'copies-done', iteration });
   }
 
   /**

@@ -175,6 +175,12 @@ export class Membership {
     this.#endInput();
   }
 
+  /** The records of the members that were forgotten since this time, and for good. */
+  goneSince(time: number): MemberRecord[] {
+    const tombstones = [...this.#view.tombstones.values()];
+    return tombstones.filter(({ isGone, forgottenAt }) => isGone && forgottenAt >= time).map(({ record }) => record);
+  }
+
   /** Whether the node was removed by `forgetForGood`. */
   isGone(id: NodeId): boolean {
     return this.#view.tombstones.get(id)?.isGone === true;
