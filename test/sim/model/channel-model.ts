@@ -192,7 +192,12 @@ export class ChannelModel {
     const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.#repeatable;
     // after a fault, it hides the value of a user who is missing, and shows it again when the user is back
     const hidden = this.#timeline.isCalm(-NEVER, at) ? [] : expiring.filter(({ isBound }) => isBound);
-    const entries = [...later, ...expiring, ...disputed, ...hidden, ...hidden];
+    // an owner that is cut off may remove such a key, and its successor does so too
+    const expiredTwice =
+      this.#timeline.isDivided(write.calledAt, at) || later.some((other) => this.mayBeStoredTwice(other))
+        ? expiring
+        : [];
+    const entries = [...later, ...expiring, ...expiredTwice, ...disputed, ...hidden, ...hidden];
     // two owners may have stored a retry. History hides the second entry, but it takes its bytes
     const retried = later.filter((other) => this.mayBeStoredTwice(other));
     const bytes = [...entries, ...retried].reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
