@@ -76,16 +76,10 @@ export class RecheckRequests {
   /** Call it after the journal has been read. */
   onRestored(): void {
     const { notes, self } = this.#parts;
-    const stampOf = (kind: 'passed' | 'back' | 'closed' | 'returned' | 'requested'): number =>
-      notes.stampOf({ kind, node: self });
-    this.#passedAt = stampOf('passed');
-    this.#newer = this.#takeSnapshot(Math.max(stampOf('closed'), this.#store.closed.highestStored));
+    this.#passedAt = notes.stampOf({ kind: 'back', node: self });
+    const lastClosed = notes.stampOf({ kind: 'closed', node: self });
+    this.#newer = this.#takeSnapshot(Math.max(lastClosed, this.#store.closed.highestStored));
     this.#older = this.#newer;
-    const isInterrupted = this.#passedAt > stampOf('back') || stampOf('returned') > stampOf('requested');
-    if (!isInterrupted || !this.#store.holds.hasGroups) return;
-    // the journal may already have the other side's holds, so they are left out, and the whole absence is rechecked
-    const before = { ...this.#newer, holds: new Map(), closed: Math.max(0, this.#passedAt - TOGETHER) };
-    this.#return = { before, awaySince: before.closed, ownerSince: null };
   }
 
   #takeSnapshot(stamp: number): Snapshot {
@@ -120,7 +114,6 @@ export class RecheckRequests {
     const hasGap = notes.missedUpTo > back.awaySince;
     if (waitedMs < WAIT_MS.max && !(hasGap && this.#store.slots.every((slot) => this.#isWithOwner(slot)))) return;
     this.#return = null;
-    notes.raise({ kind: 'requested', node: self }, this.#passedAt);
     if (hasGap) slices.add(this.#request(back));
   }
 
@@ -190,7 +183,7 @@ export class RecheckRequests {
 
 /** From this stamp on, the slot may have jobs that the group has neither finished nor seen. */
 function neededFrom(hold: Hold | undefined, closed: number, slot: Slot, hadWitness: boolean): number {
-  // the group itself knows where it begins
+  // a group that was created meanwhile knows where it begins
   if (hold === undefined || hold.mode === 'deleted') return closed + 1;
   const from = hold.earlier.find((earlier) => earlier.slot === slot)?.from ?? hold.from;
   return hadWitness ? Math.max(from, closed + 1) : from;
