@@ -18,7 +18,7 @@ const ASK_INTERVAL_MS = 100;
 const JOIN_WAIT_MS_MAX = 30_000;
 /** A new node becomes ready after this time anyway, because the deploy may be meant to repair the cluster. */
 const READY_WAIT_MS_MAX = 60_000;
-/** A joiner is told again of the members that have gone within this time. */
+/** For this long after a member has gone for good, owners repeat that announcement to joiners. */
 const GONE_REPEATED_MS = JOIN_WAIT_MS_MAX + READY_WAIT_MS_MAX;
 /** The log suggests `halod forget` once members have been failed for this long. */
 const ADVICE_AFTER_MS = 10_000;

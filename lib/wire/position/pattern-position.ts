@@ -36,7 +36,7 @@ export function streamOf({ via }: PatternPlace): string | undefined {
   return via?.replace(HORIZON, '') || undefined;
 }
 
-/** The position of a reader that is no longer owed a gap. It keeps its horizon or epoch. */
+/** Removes the stream's name from a position, and keeps its horizon or epoch. */
 export function withoutStream({ stamp, rank, via }: PatternPlace): PatternPlace {
   return { stamp, rank, via: HORIZON.exec(via ?? '')?.[0] };
 }

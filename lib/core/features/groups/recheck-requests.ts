@@ -8,6 +8,7 @@ import type { Slot } from '../../../wire/ids.js';
 import type { Hold } from '../../../wire/peer/holds.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { StampedNote } from '../../log/faults/notes.js';
+import { TOGETHER_MS } from '../../log/faults/repairs.js';
 import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import type { SlotLog } from '../../log/storage/log.js';
 import type { SlotState } from '../../log/storage/slot.js';
@@ -23,8 +24,6 @@ const CHECK_MS = 250;
 const SNAPSHOT_MS = 1_000;
 /** After its return, the node waits at least `min` for the sides to merge, and at most `max` for a gap or a slow owner. */
 const WAIT_MS = { min: 500, max: 10_000 } as const;
-/** Nodes whose absences were noted within this time of each other count as having been away together. */
-const TOGETHER = 60_000 * STAMPS_PER_MS;
 /** This keeps a request well below the size of an entry. */
 const LOGS_PER_REQUEST = 1_000;
 const RETRIES = { max: 60, afterMs: 1_000 } as const;
@@ -161,7 +160,8 @@ export class RecheckRequests {
   #hadWitness(slot: Slot, { awaySince }: Return): boolean {
     const { notes, placement } = this.#parts;
     const holders = placement.table.holdersOf(slot);
-    return holders.some((node) => notes.stampOf({ kind: 'passed', node }) <= Math.max(0, awaySince - TOGETHER));
+    const before = Math.max(0, awaySince - TOGETHER_MS * STAMPS_PER_MS);
+    return holders.some((node) => notes.stampOf({ kind: 'passed', node }) <= before);
   }
 
   /** The logs of the other side and those begun after a rejoin are left out, or their finished jobs would be repeated. */

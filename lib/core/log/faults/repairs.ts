@@ -20,7 +20,7 @@ import type { FaultParts, SharedNotes } from './shared-notes.js';
 /** After a restart of all nodes, the first ones wait this long for the others. */
 export const RETURN_WAIT_MS = 5_000;
 /** Failures within this time count as simultaneous. If they are further apart, the first counts as repaired even without a note. */
-const TOGETHER_MS = 60_000;
+export const TOGETHER_MS = 60_000;
 const RECHECK_MS_MIN = 50;
 
 type AbsenceKind = 'away' | 'repaired' | 'outlived' | 'replaced';

@@ -327,7 +327,7 @@ function lostInPartition(seed: number): string[] {
       const number = random.below(100);
       const [job, channel] = [`${number}`, CHANNELS[number % 30]!];
       if (cluster.send(job, { channel, explicitId: job }, node).ok) lost.add(job);
-      // so many that only the memory of one node has their later places
+      // a burst exceeds the notes for late entries, so some later places exist only in one node's memory
       const burst = Array.from({ length: random.chance(0.1) ? 150 : 0 }, (_, i) => `${job} at ${cluster.now}, ${i}`);
       for (const one of burst) if (cluster.send(one, { channel }, node).ok) lost.add(one);
       cluster.run(random.below(400));
