@@ -19,6 +19,7 @@ import { GROUP_PREFIX } from './names.js';
 import type { Recheck } from './saved-ledger.js';
 import { RECHECK_PREFIX, type StorageParts } from './storage.js';
 
+const TOGETHER = TOGETHER_MS * STAMPS_PER_MS;
 const CHECK_MS = 250;
 /** The other side's holds arrive shortly before its notes, so a snapshot is only used once it is this old. */
 const SNAPSHOT_MS = 1_000;
@@ -75,10 +76,16 @@ export class RecheckRequests {
   /** Call it after the journal has been read. */
   onRestored(): void {
     const { notes, self } = this.#parts;
-    this.#passedAt = notes.stampOf({ kind: 'back', node: self });
-    const lastClosed = notes.stampOf({ kind: 'closed', node: self });
-    this.#newer = this.#takeSnapshot(Math.max(lastClosed, this.#store.closed.highestStored));
+    const stampOf = (kind: 'passed' | 'back' | 'closed' | 'returned' | 'requested'): number =>
+      notes.stampOf({ kind, node: self });
+    this.#passedAt = stampOf('passed');
+    this.#newer = this.#takeSnapshot(Math.max(stampOf('closed'), this.#store.closed.highestStored));
     this.#older = this.#newer;
+    const isInterrupted = this.#passedAt > stampOf('back') || stampOf('returned') > stampOf('requested');
+    if (!isInterrupted || !this.#store.holds.hasGroups) return;
+    // the journal may already have the other side's holds, so they are left out, and the whole absence is rechecked
+    const before = { ...this.#newer, holds: new Map(), closed: Math.max(0, this.#passedAt - TOGETHER) };
+    this.#return = { before, awaySince: before.closed, ownerSince: null };
   }
 
   #takeSnapshot(stamp: number): Snapshot {
@@ -113,6 +120,7 @@ export class RecheckRequests {
     const hasGap = notes.missedUpTo > back.awaySince;
     if (waitedMs < WAIT_MS.max && !(hasGap && this.#store.slots.every((slot) => this.#isWithOwner(slot)))) return;
     this.#return = null;
+    notes.raise({ kind: 'requested', node: self }, this.#passedAt);
     if (hasGap) slices.add(this.#request(back));
   }
 
@@ -160,7 +168,7 @@ export class RecheckRequests {
   #hadWitness(slot: Slot, { awaySince }: Return): boolean {
     const { notes, placement } = this.#parts;
     const holders = placement.table.holdersOf(slot);
-    const before = Math.max(0, awaySince - TOGETHER_MS * STAMPS_PER_MS);
+    const before = Math.max(0, awaySince - TOGETHER);
     return holders.some((node) => notes.stampOf({ kind: 'passed', node }) <= before);
   }
 
@@ -183,7 +191,7 @@ export class RecheckRequests {
 
 /** From this stamp on, the slot may have jobs that the group has neither finished nor seen. */
 function neededFrom(hold: Hold | undefined, closed: number, slot: Slot, hadWitness: boolean): number {
-  // a group that was created meanwhile knows where it begins
+  // the group itself knows where it begins
   if (hold === undefined || hold.mode === 'deleted') return closed + 1;
   const from = hold.earlier.find((earlier) => earlier.slot === slot)?.from ?? hold.from;
   return hadWitness ? Math.max(from, closed + 1) : from;

@@ -59,6 +59,13 @@ const FIELDS = {
   /** The node has checked its `failed` and `passed` notes up to the stamp. */
   back: { node },
 
+  // rechecks (features/groups/recheck-requests.ts)
+
+  /** The node has returned to groups after its `passed` note with this stamp. */
+  returned: { node },
+  /** It has asked them for the rechecks that this return needs. */
+  requested: { node },
+
   // late entries (features/patterns/late-entries.ts)
 
   /** An entry that became known at the stamp has a later place. For a gap, `ownStamp` is 0. */

@@ -262,6 +262,25 @@ test('a group that is created again while its holders are down keeps its waiting
   );
 });
 
+test('a group gets the jobs of nodes that are killed in the moment of their return', (t) => {
+  for (const delayMs of [0, 100]) {
+    const { cluster, far, send, workOff } = withSides();
+    cluster.isolate(...far);
+    cluster.run(10_000);
+    t.true(send('far', far[0]!).ok);
+    t.deepEqual(workOff(), []);
+    cluster.run(2_000);
+
+    cluster.dropsFramesSilently = false;
+    cluster.heal();
+    cluster.runUntil(() => cluster.agreed(5), 60_000);
+    cluster.run(delayMs);
+    for (const node of far) cluster.kill(node);
+    restartAll(cluster, far);
+    t.true(workOff().includes('far'));
+  }
+});
+
 test('a job that is deleted after the partition is not handed out', (t) => {
   const { cluster, far, channel, workOff } = withSides();
   cluster.isolate(...far);
