@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
 import { LIMITS } from '../../../../lib/base/limits.js';
+import { TurnBudget } from '../../../../lib/node/access/limits/turn-budget.js';
 import { PEER_PATH } from '../../../../lib/wire/peer/handshake.js';
 import { call, post, startNode, TestSocket, TestStream, until, WS_CLOSE, within } from '../../running.js';
 import { refillSteadily } from './steady-refills.js';
@@ -135,11 +136,26 @@ test('before its token is checked, a client cannot make the node buffer more tha
   t.is((await alice.waitFor('published')).results.length, 1);
 });
 
+/** A turn is limited by time, so a fast machine could otherwise answer all requests in the first two. */
+function slowDownRequests(t: ExecutionContext): void {
+  const { run } = TurnBudget.prototype;
+  TurnBudget.prototype.run = function (address, handle) {
+    run.call(this, address, () => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+      handle();
+    });
+  };
+  t.teardown(() => {
+    TurnBudget.prototype.run = run;
+  });
+}
+
 for (const path of ['/v1/ws', PEER_PATH]) {
   // serial, because its load would give the quotas of other tests time to refill
   test.serial(
     `when one address opens many connections to ${path} at once, a client of another address does not wait for all of them`,
     async (t) => {
+      slowDownRequests(t);
       const node = await startNode(t, { trustProxy: ['loopback'] });
       const addresses = [...new Array<string>(500).fill('203.0.113.7'), '203.0.113.8'];
       const sockets = addresses.map(() => connect(Number(new URL(node.url).port), '127.0.0.1'));
