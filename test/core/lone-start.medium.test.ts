@@ -101,6 +101,10 @@ test('a true single node reports the loss to patterns and workers', (t) => {
   const { cluster, place } = restartFirst(1, 'crash');
   t.is(cluster.read('order:*', place).items[0]?.gap, 'unknown');
   t.throws(() => restartFirst(1, 'crash').cluster.next(), { code: 'not-found' });
+  const renewal = { receipt: 'r', keep: [0] };
+  const renew = () =>
+    restartFirst(1, 'crash').cluster.call((core, answer, now) => core.renewLease('work', renewal, answer, now));
+  t.throws(renew, { code: 'not-found' });
 });
 
 test('a delayed read of a pattern is answered when the node stops, unless it was withdrawn', (t) => {

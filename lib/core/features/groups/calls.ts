@@ -14,6 +14,7 @@ import {
   WIRE_WITH_RETRIES,
 } from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
+import type { LoneStart } from '../../cluster/lone-start.js';
 import { isOfSource } from '../../delivery/grants.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
@@ -96,7 +97,11 @@ export interface BatchRenewal extends Acknowledgement {
   readonly keep: readonly number[];
 }
 
-type CallParts = RequestParts & RetryParts & StorageParts & { readonly health: ClusterHealth };
+interface CallParts extends RequestParts, RetryParts, StorageParts {
+  readonly health: ClusterHealth;
+  readonly loneStart: Pick<LoneStart, 'awaitsHistory'>;
+}
+
 type GroupRequest = Extract<PatternRequest, { group: string }>;
 type GroupAnswer = PatternMessageOf<'group-answer'>;
 
@@ -246,7 +251,10 @@ export class GroupCalls {
       else if (result.value.batch === undefined && keep.length > 0) answer(failure(LEASE_LOST));
       else answer({ ok: true, value: result.value.leaseMs });
     };
-    const timeoutMs = done.length + failed.length === 0 ? TIMEOUTS.renewalMs : TIMEOUTS.groupCallMs;
+    const { loneStart, slices } = this.#parts;
+    // a node that has just started alone takes longer than `renewalMs` to say that it has no such group
+    const isQuick = done.length + failed.length === 0 && !loneStart.awaitsHistory(slices.now);
+    const timeoutMs = isQuick ? TIMEOUTS.renewalMs : TIMEOUTS.groupCallMs;
     this.#call(() => ({ type: 'group-ack', group, receipt, done, failed, keep }), onResult, timeoutMs);
   }
 
