@@ -27,7 +27,7 @@ const SNAPSHOT_MS = 1_000;
 const WAIT_MS = { min: 500, max: 10_000 } as const;
 /** This keeps a request well below the size of an entry. */
 const LOGS_PER_REQUEST = 1_000;
-const RETRIES = { max: 60, afterMs: 1_000 } as const;
+const RETRY_MS = 1_000;
 
 interface RecheckParts extends StorageParts, Pick<RequestParts, 'placement'> {
   readonly notes: SharedNotes;
@@ -62,6 +62,8 @@ export class RecheckRequests {
   /** This node's `passed` note, as far as it has been handled. */
   #passedAt = 0;
   #return: Return | null = null;
+  /** The requests that are not stored yet, plus one for each return whose requests are still being prepared. */
+  #unstored = 0;
 
   constructor(parts: RecheckParts) {
     this.#parts = parts;
@@ -120,8 +122,21 @@ export class RecheckRequests {
     const hasGap = notes.missedUpTo > back.awaySince;
     if (waitedMs < WAIT_MS.max && !(hasGap && this.#store.slots.every((slot) => this.#isWithOwner(slot)))) return;
     this.#return = null;
-    notes.raise({ kind: 'requested', node: self }, this.#passedAt);
-    if (hasGap) slices.add(this.#request(back));
+    if (hasGap) {
+      this.#unstored++;
+      slices.add(this.#request(back));
+    } else this.#noteIfDone();
+  }
+
+  /** Until this note is raised, a restart makes the requests again. */
+  #noteIfDone(): void {
+    const { notes, self } = this.#parts;
+    if (this.#unstored === 0 && this.#return === null) notes.raise({ kind: 'requested', node: self }, this.#passedAt);
+  }
+
+  #onStored(): void {
+    this.#unstored--;
+    this.#noteIfDone();
   }
 
   /** Whether the slot's owner has all that this node has written to it. */
@@ -151,10 +166,12 @@ export class RecheckRequests {
     for (const [group, starts] of byGroup) {
       const logs = [...starts].map(([{ slot, id }, from]) => [slot.number, id, from] as const);
       while (logs.length > 0) {
-        this.#publish(group, { upTo, logs: logs.splice(0, LOGS_PER_REQUEST) }, this.#parts.core.newId(), RETRIES.max);
+        this.#unstored++;
+        this.#publish(group, { upTo, logs: logs.splice(0, LOGS_PER_REQUEST) }, this.#parts.core.newId());
         yield COST.send;
       }
     }
+    this.#onStored();
   }
 
   /** The other side has seen nothing of what this node has closed while they were apart. */
@@ -178,10 +195,12 @@ export class RecheckRequests {
     return slot.isServed || writer?.node === this.#parts.self;
   }
 
-  #publish(group: string, recheck: Recheck, id: string, retries: number): void {
+  /** It never gives up, because the group would skip the jobs. */
+  #publish(group: string, recheck: Recheck, id: string): void {
     const { publishRouter, slices, timers } = this.#parts;
     const done = ({ ok }: { readonly ok: boolean }): void => {
-      if (!ok && retries > 0) timers.after(RETRIES.afterMs, () => this.#publish(group, recheck, id, retries - 1));
+      if (ok) this.#onStored();
+      else timers.after(RETRY_MS, () => this.#publish(group, recheck, id));
     };
     const message = { channel: GROUP_PREFIX + group, user: '', publisher: '', seq: 0, explicitId: id };
     const value = { key: RECHECK_PREFIX + id, data: JSON.stringify(recheck) };

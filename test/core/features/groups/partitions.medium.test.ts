@@ -1,7 +1,10 @@
 /** After a partition, a group continues with the ledger of one side, and must still get the jobs of both. */
 import test from 'ava';
+import { plainError } from '../../../../lib/base/error-meanings.js';
 import { HalodError } from '../../../../lib/base/errors.js';
+import { PublishRouter } from '../../../../lib/core/delivery/routing/publish-router.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
+import { RECHECK_PREFIX } from '../../../../lib/core/features/groups/storage.js';
 import { SeededRandom } from '../../../sim/world-random.js';
 import type { TestNode } from '../../cluster.js';
 import { matching, PatternCluster, shown } from '../patterns/cluster.js';
@@ -280,6 +283,40 @@ test('a group gets the jobs of nodes that are killed in the moment of their retu
     t.true(workOff().includes('far'));
   }
 });
+
+/** Runs `during` while no request for a recheck can be stored. */
+function refuseRechecks(during: () => void): void {
+  const { publish } = PublishRouter.prototype;
+  PublishRouter.prototype.publish = function (request, now) {
+    if (request.key?.startsWith(RECHECK_PREFIX)) request.done({ ok: false, ...plainError('overloaded').toBody() });
+    else publish.call(this, request, now);
+  };
+  try {
+    during();
+  } finally {
+    PublishRouter.prototype.publish = publish;
+  }
+}
+
+for (const isKilled of [false, true])
+  test(`a group gets the far side's jobs if the recheck is refused for minutes${isKilled ? ', and that side is then killed' : ''}`, (t) => {
+    const { cluster, far, send, workOff } = withSides();
+    cluster.isolate(...far);
+    cluster.run(10_000);
+    t.true(send('far', far[0]!).ok);
+    t.deepEqual(workOff(), []);
+
+    refuseRechecks(() => {
+      cluster.rejoin();
+      cluster.run(120_000);
+      t.deepEqual(workOff(), []);
+    });
+    if (isKilled) {
+      for (const node of far) cluster.kill(node);
+      restartAll(cluster, far);
+    } else cluster.run(2_000);
+    t.true(workOff().includes('far'));
+  });
 
 test('a job that is deleted after the partition is not handed out', (t) => {
   const { cluster, far, channel, workOff } = withSides();
