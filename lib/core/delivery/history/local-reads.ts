@@ -259,13 +259,10 @@ export class LocalReads {
     if (wasKept && named.some((log) => channel.findPart(log) !== undefined)) return false;
     if (wasKept && channel.pastLogsFinishedAt(position).some((id) => position.has(id))) return false;
     const sizeBefore = position.size;
-    // logs that had ended before the reader's newest one began cannot hold anything new for it
-    const since = Math.max(0, ...named.map(({ firstStamp }) => firstStamp));
-    for (const { id, forgottenUpTo, lastStamp } of logs) {
-      // a log of which this node has never held an entry has no stamps
-      const mayBeNewer = lastStamp === 0 || lastStamp >= since;
-      if (forgottenUpTo > 0 && mayBeNewer && readUpTo(position, id) === 0) position.set(id, forgottenUpTo);
-    }
+    // Stamps cannot rule out a log. This node may not know when the reader's logs began, and an older log may have
+    // been on the other side of a partition.
+    for (const { id, forgottenUpTo } of logs)
+      if (forgottenUpTo > 0 && readUpTo(position, id) === 0) position.set(id, forgottenUpTo);
     if (position.size === 0) position.set(EVICTED_LOG, 1);
     return position.size > sizeBefore;
   }

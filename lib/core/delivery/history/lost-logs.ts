@@ -111,8 +111,7 @@ export class LostLogs {
       if (part !== undefined && s <= part.deliveredUpTo) continue;
       finished ??= channel?.pastLogsFinishedAt(from);
       if (finished?.includes(id)) continue;
-      // not lost: this node has evicted the empty channel
-      if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
+      if (part === undefined && this.#isEvicted(id, s, slot)) continue;
       const receivedUpTo = this.#store.findSlot(slot)?.seenUpTo(id);
       if (receivedUpTo !== undefined && s <= receivedUpTo) {
         if (part !== undefined && s <= part.last) {
@@ -146,6 +145,15 @@ export class LostLogs {
     if (hasKeysOrDeletions && this.#addReturned(channel, slot, position)) reason ??= 'lost';
     if (isBlocked) return { position, unavailable: reason, search: 'blocking' };
     return { position, unavailable: reason, search: isSearching ? 'running' : 'over' };
+  }
+
+  /**
+   * Whether entry `s` is not lost, but went with its empty channel. A forgotten log does not count, even if a peer has
+   * named it again, because the reader may have missed later logs that are forgotten too.
+   */
+  #isEvicted(id: LogId, s: number, slot: Slot): boolean {
+    const log = this.#store.log(slot, id);
+    return log !== undefined && s <= log.forgottenUpTo && !this.#store.slot(slot).forgottenLogs.has(id);
   }
 
   /**

@@ -1,5 +1,6 @@
 /** After quiet days and deploys, exactly those readers get a gap that have missed a message. */
 import test from 'ava';
+import { formatPosition, parsePosition } from '../../../../lib/wire/position/position.js';
 import { KeyedCluster } from '../keyed-cluster.js';
 
 const DAY_MS = 20_000;
@@ -23,10 +24,14 @@ class DeployedCluster extends KeyedCluster {
     return position;
   }
 
-  writeToNeighbour(): void {
+  get neighbour(): string {
     const { placement } = this.live[0]!.core;
     const names = Array.from({ length: 200 }, (_, i) => `other${i}`);
-    this.send('text', { channel: names.find((name) => placement.slotOf(name) === placement.slotOf('room'))! });
+    return names.find((name) => placement.slotOf(name) === placement.slotOf('room'))!;
+  }
+
+  writeToNeighbour(): void {
+    this.send('text', { channel: this.neighbour });
   }
 
   hasGap(after: string): boolean {
@@ -159,5 +164,38 @@ test('a node that has missed entries which the others have forgotten no longer v
   cluster.rejoin();
   t.true(cluster.hasGap(position));
   cluster.deploy();
+  t.true(cluster.hasGap(position));
+});
+
+for (const removalLog of ['held', 'forgotten']) {
+  test(`a reader of a forgotten log that a peer names again gets a gap for a removal in a ${removalLog} log`, (t) => {
+    const cluster = new DeployedCluster(1, { ...OPTIONS, removedKeyTtlMs: 1_000 });
+    const { position } = cluster.set('key', 1) as { position: string };
+    cluster.deploy();
+    cluster.set('key', null);
+    if (removalLog === 'forgotten') {
+      cluster.deploy();
+      cluster.set('key', 1, { channel: cluster.neighbour });
+    }
+    cluster.run(9 * DAY_MS);
+    const { placement, channels } = cluster.ownerOf('room').core;
+    t.is(channels.store.channel('room'), undefined);
+    const [log] = parsePosition(position).keys();
+    channels.store.addLog(log!, channels.store.slot(placement.slotOf('room')), /* writer */ null, cluster.now);
+    const page = cluster.page(cluster.live[0]!, position);
+    t.truthy(page.gap);
+    t.false(cluster.hasGap(formatPosition(page.position)));
+  });
+}
+
+test('a reader of an evicted channel gets a gap for a later log, even if the owner never held an entry of its log', (t) => {
+  const cluster = new DeployedCluster(1, { history: { messages: 1, bytes: 1_000_000, ageMs: 1_000 } });
+  const { position } = cluster.send('read') as { position: string };
+  cluster.run(5_000);
+  cluster.deploy();
+  cluster.send('missed');
+  cluster.run(5_000);
+  const { store } = cluster.ownerOf('room').core.channels;
+  store.evictChannel(store.channel('room')!);
   t.true(cluster.hasGap(position));
 });
