@@ -63,7 +63,7 @@ const FIELDS = {
 
   /** The node has returned to groups after its `passed` note with this stamp. */
   returned: { node },
-  /** It has asked them for the rechecks that this return needs. */
+  /** The requests for the rechecks that this return needs are stored. */
   requested: { node },
 
   // late entries (features/patterns/late-entries.ts)
