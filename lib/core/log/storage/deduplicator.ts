@@ -413,9 +413,13 @@ export class Deduplicator {
 
   /** Whether a reader already has the message of this entry from another entry. */
   isRepeat(channel: Channel, address: number, readerHas: (other: number) => boolean): boolean {
-    const others = channel.otherEntriesOf(address);
-    // a duplicate without other entries is one whose earlier entry retention has removed
-    return others.length === 0 ? this.#entries.at(address).isDuplicate : others.some(readerHas);
+    return this.isOriginalRemoved(channel, address) || channel.otherEntriesOf(address).some(readerHas);
+  }
+
+  /** Whether the entry is a duplicate whose original retention has removed. The channel may still hold other duplicates. */
+  isOriginalRemoved(channel: Channel, address: number): boolean {
+    if (!this.#entries.at(address).isDuplicate) return false;
+    return channel.otherEntriesOf(address).every((other) => this.#entries.at(other).isDuplicate);
   }
 
   // producers

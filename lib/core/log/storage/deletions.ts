@@ -148,9 +148,9 @@ export class Deletions {
   #repeatsDeleted(channel: Channel, address: number, id: string, stamp: number): boolean {
     const entry = this.#entries.at(address);
     if (!entry.isDuplicate || entry.isErased || entry.isDeletion || entry.deletedAs !== id) return false;
-    const others = channel.otherEntriesOf(address);
     // an original that retention has removed is older than any held deletion
-    if (others.length === 0) return true;
+    if (this.#deduplicator.isOriginalRemoved(channel, address)) return true;
+    const others = channel.otherEntriesOf(address);
     return others.some((other) => this.#entries.stampOf(other) < stamp && this.#entries.at(other).deletedAs === id);
   }
 

@@ -102,6 +102,29 @@ for (const isCleared of [true, false]) {
   });
 }
 
+test('duplicates from both sides of a partition stay hidden after their original has expired', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(5, { channels: { history: { ...LIMITS.age, ageMs: 30_000 } } });
+  const { table } = cluster.nodes[0]!.core.placement;
+  const holders = table.holdersOf(table.slotOf('room')).map((id) => cluster.nodes.find((node) => node.core.id === id)!);
+  cluster.publish(holders[0]!, 'room', 'first', 'id');
+  cluster.run(1_000);
+  // each side gets a new owner, which stores the known id as a duplicate because it may have missed a clearing
+  cluster.kill(holders[0]!);
+  const rest = cluster.nodes.filter((node) => !holders.includes(node));
+  const sides = rest.map((node, i) => [node, holders[i + 1]!]);
+  for (const one of sides[0]!) for (const other of sides[1]!) cluster.cut(one, other);
+  cluster.run(25_000);
+  const retries = rest.map((node) => cluster.publish(node, 'room', 'again', 'id'));
+  cluster.run(10_000);
+  for (const retry of retries) t.true(retry.result?.ok);
+  cluster.heal();
+  cluster.runUntil(() => cluster.agreed(4), 15_000);
+  cluster.run(2_000);
+  t.is(holders[1]!.core.channels.store.channel('room')!.length, 2);
+  t.deepEqual(listed(cluster, rest[0]!), []);
+});
+
 test('a node that is suspended soon after its start frees the ids of removed messages when it wakes', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(1, { channels: { history: LIMITS.count } });
