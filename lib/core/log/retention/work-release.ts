@@ -77,14 +77,17 @@ export class WorkRelease {
     this.#store.holds.setIncomplete(this.#awaitsHolds);
   }
 
-  /** Another node has failed, or this one is cut off or has restarted. */
+  /**
+   * Another node has failed, or this one is cut off or has restarted. The delay includes all waiting jobs, however old,
+   * because the group may read past them without this node. Its hold would then release them before the recheck.
+   */
   expectLateEntries(now: number): void {
-    for (const backlog of this.#store.holds.backlogs) this.#delay(backlog, now);
+    for (const backlog of this.#store.holds.backlogs) this.#delay(backlog, now, backlog.oldestStamp);
   }
 
-  #delay(backlog: GroupBacklog, now: number): void {
+  #delay(backlog: GroupBacklog, now: number, waitingFrom = Number.POSITIVE_INFINITY): void {
     const store = this.#store;
-    const from = store.stampAt(now - FAILURE.beforeMs);
+    const from = Math.min(waitingFrom, store.stampAt(now - FAILURE.beforeMs));
     backlog.awaitLateEntries(from, now + FAILURE.afterMs, store.addedBytes);
   }
 

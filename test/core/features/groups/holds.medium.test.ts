@@ -327,6 +327,8 @@ test('finished jobs expire if the cluster is suspended after a failure, and the 
   cluster.burst('job:old', upTo(20));
   cluster.stop(cluster.live[3]!);
   cluster.workOff();
+  // until the hold has followed the acknowledgements, the next delay would take the jobs for waiting ones
+  cluster.run(1_000);
   cluster.skip(2 * HOUR);
   cluster.stop(cluster.live[2]!);
   cluster.workOff();

@@ -75,6 +75,27 @@ test('a group gets the jobs that were waiting when all their copies were cut off
   t.deepEqual(workOff(), ['waiting']);
 });
 
+for (const fault of ['cut off', 'killed'])
+  test(`old jobs beyond the retention are kept while the group reads past them and their holders are ${fault}`, (t) => {
+    const { cluster, near, far, send, workOff } = withSides({
+      history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 },
+    });
+    const jobs = ['first', 'second', 'third'];
+    // the group must not read the jobs yet, as it does for a while after a worker's call
+    cluster.run(120_000);
+    for (const job of jobs) send(job, near);
+    cluster.run(120_000);
+    if (fault === 'killed') for (const node of far) cluster.kill(node);
+    else cluster.isolate(...far);
+    cluster.run(10_000);
+    t.deepEqual(workOff(), []);
+    cluster.run(2_000);
+
+    if (fault === 'killed') restartAll(cluster, far);
+    else cluster.rejoin();
+    t.deepEqual(workOff(), jobs);
+  });
+
 test('a group keeps an open job that turns out to be a duplicate of one from the other side', (t) => {
   const cluster = new PatternCluster(4);
   cluster.putGroup('job:*', LEASE_MS);
