@@ -34,6 +34,10 @@ export class LatePlaces {
   /** An upper bound on the stamps of all places in the two maps. */
   #upTo = 0;
 
+  get upTo(): number {
+    return this.#upTo;
+  }
+
   /** Returns whether the entry is new to this stream. */
   add(late: LatePlace): boolean {
     const { own, place, knownAt } = late;

@@ -64,7 +64,7 @@ export class PatternStream {
   readonly #late = new LatePlaces();
   /** The rollbacks whose gaps are not merged yet. Maps the stamp at which a rollback begins to the stamp of its gap. */
   readonly #rollbacks = new Map<number, number>();
-  /** The window cannot serve readers before this place, because it may lack a late entry or a deletion there. */
+  /** The window cannot serve readers before this place, because its late entries or deletions there may be outdated. */
   #validFrom: PatternPlace = { stamp: 0, rank: 0 };
   /** Null for a stream that begins now, until its first round has found out when that is. */
   #window: ItemWindow | null;
@@ -226,6 +226,7 @@ export class PatternStream {
     if (this.#isOpening) this.claims.onOpened(this.#requests.ownership());
     this.#window ??= new ItemWindow(Math.max(...pages.map(({ upTo }) => upTo)));
     this.#late.trimBefore(this.#window.from.stamp);
+    this.#invalidateLostPlaces(Math.max(...pages.map(({ missedUpTo }) => missedUpTo)));
     for (const [i, owner] of owners.entries()) {
       const page = pages[i]!;
       owner.pending = owner.pending.concat(page.items);
@@ -259,6 +260,16 @@ export class PatternStream {
     }
     const mayLackAny = hasMore || items.some(({ channel }) => channel === ALL_CHANNELS);
     if (mayLackAny && window.last !== undefined) this.#invalidateUpTo(window.last);
+  }
+
+  /**
+   * The owners may have lost later places that this stream still has. A newer stream then serves those entries at their
+   * own places, so a reader that came from there would get them twice. Lost places always lie before the gap for all
+   * channels, and are lost when the owners change or that gap moves.
+   */
+  #invalidateLostPlaces(missedUpTo: number): void {
+    if (this.#isOpening || missedUpTo > this.#missedUpTo)
+      this.#invalidateUpTo(placeAfter(Math.min(missedUpTo, this.#late.upTo)));
   }
 
   #addLate(late: LatePlace): void {

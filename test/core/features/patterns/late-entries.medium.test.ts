@@ -221,6 +221,26 @@ test('late entries beyond those in notes keep their order too, and cause a gap o
   t.true(shown(cluster.readAll('order:*', position).items).includes(GAP_OF_ALL));
 });
 
+test('a reader that gets such entries after their node has left does not get them again from an older stream', (t) => {
+  const cluster = new PatternCluster(4);
+  cluster.putGroup('order:*');
+  const { position } = cluster.read('order:*', 'now');
+  const owner = cluster.ownerOf('order:1');
+  const [withOldStream, ...farSide] = cluster.live.filter((node) => node !== owner);
+  const sent = Array.from({ length: 150 }, (_, i) => i + 1);
+  cluster.isolate(...farSide);
+  cluster.run(15_000);
+  for (const n of sent) cluster.send(n, { channel: 'order:1' }, farSide[0]);
+  cluster.rejoin();
+  cluster.readAll('order:*', position, withOldStream);
+  owner.core.drain(cluster.now);
+  cluster.runUntil(() => owner.core.state === 'left', 30_000);
+  cluster.kill(owner);
+  const first = cluster.read('order:*', position, farSide[0], sent.length - 10);
+  const rest = cluster.readAll('order:*', first.position, withOldStream);
+  t.deepEqual(shown([...first.items, ...rest.items]), [...sent, GAP_OF_ALL]);
+});
+
 test('an idle group that has passed such entries gets no gap for them when it moves', (t) => {
   const cluster = new PatternCluster(4);
   cluster.putGroup('other:*');
