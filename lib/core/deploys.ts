@@ -4,9 +4,12 @@
  */
 
 import { HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
+import { remember } from '../base/remember.js';
 import type { NodeId } from '../wire/ids.js';
 import { type RoutingMessage, WIRE_WITH_DEPLOYS } from '../wire/peer/routing.js';
 import { deploymentOf } from './cluster/membership/deployment-label.js';
+import type { RecordVersion } from './cluster/membership/record.js';
 import { isLive, type LinkDownReason, type Member } from './cluster/membership/types.js';
 import { largeDeployments } from './cluster/table/deployments.js';
 import type { DeliveryParts } from './delivery/parts.js';
@@ -42,6 +45,8 @@ export class Deploys {
   #ranAlone = false;
   /** Members whose last link was closed while they still answered. A process that ends does that, whereas a partition is silent. */
   readonly #hungUp = new Set<NodeId>();
+  /** When each member was forgotten that has only fallen silent, and so may still be running. */
+  readonly #forgottenSilentAt = new Map<NodeId, number>();
   readonly #nextCheck: Timer;
   readonly #advice: Timer;
 
@@ -57,6 +62,11 @@ export class Deploys {
     return this.#ranAlone && this.#hasSuccessor;
   }
 
+  /** The members that were forgotten after this time although this node has not seen them end, and that have not returned. */
+  forgottenSilentSince(time: number): NodeId[] {
+    return [...this.#forgottenSilentAt].flatMap(([id, at]) => (at > time ? id : []));
+  }
+
   onLinkUp(peer: NodeId): void {
     this.#hungUp.delete(peer);
   }
@@ -70,6 +80,7 @@ export class Deploys {
 
   onTable(now: number): void {
     this.#confirmed.clear();
+    for (const { id, live } of this.#parts.placement.table.members) if (live) this.#forgottenSilentAt.delete(id);
     if (!this.#hasSuccessor)
       this.#ranAlone = this.#areSingleInstances || (this.#isOnlyOwner && !this.#parts.channels.copies.refusesPublishes);
     this.onViewChange(now);
@@ -85,7 +96,7 @@ export class Deploys {
 
   onMessage(from: NodeId, m: DeployMessage, now: number): void {
     const { membership, network, placement } = this.#parts;
-    if (m.type === 'gone') return membership.forgetForGood(m.id, m, now);
+    if (m.type === 'gone') return this.#forgetForGood(m.id, m, now);
     const { iteration } = placement.table;
     if (m.iteration !== iteration) return;
     if (m.type === 'copies-done') return void this.#confirmed.add(from);
@@ -210,9 +221,12 @@ export class Deploys {
    * Silence is enough once a later deploy has begun: a silent successor belongs to a deploy that has failed, and a silent
    * predecessor has been replaced twice.
    */
-  #hasEnded({ id, record }: Member): boolean {
-    const isSeenToEnd = this.#hungUp.has(id) || this.#parts.network.isRefusing(id) || record.state === 'draining';
-    return isSeenToEnd || this.#hasSuccessor;
+  #hasEnded(member: Member): boolean {
+    return this.#isSeenToEnd(member) || this.#hasSuccessor;
+  }
+
+  #isSeenToEnd({ id, record }: Member): boolean {
+    return this.#hungUp.has(id) || this.#parts.network.isRefusing(id) || record.state === 'draining';
   }
 
   /** An operator declares these failed or former members gone. @throws HalodError if any of them is unknown or live */
@@ -233,7 +247,15 @@ export class Deploys {
     const { generation, incarnation } = membership.recordOf(id)!;
     for (const peer of network.linked)
       if (this.#knowsDeploys(peer)) network.sendRouting(peer, { type: 'gone', id, generation, incarnation });
-    membership.forgetForGood(id, { generation, incarnation }, now);
+    this.#forgetForGood(id, { generation, incarnation }, now);
+  }
+
+  #forgetForGood(id: NodeId, version: RecordVersion, now: number): void {
+    const { membership } = this.#parts;
+    const member = membership.get(id);
+    const isOnlySilent = member !== undefined && !this.#isInOwnDeployment(member) && !this.#isSeenToEnd(member);
+    if (isOnlySilent && this.#hasSuccessor) remember(this.#forgottenSilentAt, id, now, LIMITS.membersMax);
+    membership.forgetForGood(id, version, now);
   }
 
   #unreplacedFailures(): NodeId[] {

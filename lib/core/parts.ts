@@ -224,6 +224,7 @@ export class Parts implements DeliveryParts {
       unreachableMembers: () => this.unreachableMembers.ids,
       isReplaced: (peer) => this.membership.isReplaced(peer),
       isGone: (peer) => this.membership.isGone(peer),
+      forgottenSilentSince: (time) => this.deploys.forgottenSilentSince(time),
       repairs: () => this.repairs,
       hasAbsentSeed: () => this.membership.hasAbsentSeed,
       onWithdrawalEnded: (now) => this.membership.refuteAll(now),

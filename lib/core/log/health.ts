@@ -238,10 +238,16 @@ export class ClusterHealth {
     return this.#mayCommitAlone(this.#silentMembers(), Math.max(2, this.#options.acks));
   }
 
-  /** Enough nodes to commit entries were forgotten lately although they were only silent, as after a failed deploy. */
+  /** Enough nodes to commit entries were forgotten lately, and do not refuse connections. They may have been killed. */
   mayHaveForgottenSide(now: number): boolean {
     const recent = [...this.#copies.missingSince].flatMap(([id, since]) => (now - since < FORGOTTEN_SIDE_MS ? id : []));
     return this.#mayCommitAlone(recent, Math.max(2, this.#options.acks));
+  }
+
+  /** Like `mayHaveForgottenSide`, but a deploy has forgotten the nodes without any sign that they have ended. */
+  mayBeSplitByDeploy(now: number): boolean {
+    const silent = this.#peers.forgottenSilentSince?.(now - FORGOTTEN_SIDE_MS) ?? [];
+    return this.#mayCommitAlone(silent, Math.max(2, this.#options.acks));
   }
 
   #silentMembers(): NodeId[] {

@@ -43,6 +43,8 @@ export interface PeerFacts {
   isReplaced(peer: NodeId): boolean;
   /** The node is no longer a member, and is not expected back. */
   isGone?(peer: NodeId): boolean;
+  /** The members that a deploy has forgotten after this time only because they were silent. */
+  forgottenSilentSince?(time: number): NodeId[];
   repairs(): RepairFacts;
   /** One of this node's seeds leads to no live member. */
   hasAbsentSeed?(): boolean;

@@ -192,7 +192,8 @@ export class Owner {
       if (verdict !== 'store') return request.done(verdict);
     }
     if (known === null && this.#mayBeAbandonedAttempt(request, channel)) return request.done(MAY_BE_ABANDONED);
-    const mayFollowEnd = kind === 'deletion' || isFromUpkeep(entry);
+    const isRepeat = typeof known === 'number' && seq === 0 && this.#hasSameContent(entry, known);
+    const mayFollowEnd = kind === 'deletion' || isFromUpkeep(entry) || isRepeat;
     // checked before `seq`, or the messages that follow a refused one would get `order` instead of `ended`
     if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
@@ -276,6 +277,9 @@ export class Owner {
     // forgotten nodes have most likely ended, so they are no reason for a refusal
     const isInDoubt = isMatchedById && mayStoreAgain && this.#ports.health.mayHaveForgottenSide(firstTriedAt);
     if (isInDoubt && this.#isFromEarlierCall(known, firstTriedAt)) return 'store';
+    const mayBeSplit = isMatchedById && known !== 'removed' && this.#ports.health.mayBeSplitByDeploy(firstTriedAt);
+    if (mayBeSplit && this.#isFromEarlierCall(known, firstTriedAt) && this.#mayStoreHidden(entry, channel, known))
+      return 'store';
     if (!ifAbsent) return 'duplicate';
     const isRetry = seq > 0 || firstTriedAt < this.#slotsChangedAt;
     if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry, isRetry) ?? 'duplicate';
@@ -294,6 +298,28 @@ export class Owner {
     const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);
     return this.#isFromEarlierCall(known, firstTriedAt) && mayMissClearing(this.#store.entries.partAt(channel, known));
+  }
+
+  /**
+   * Whether any kind of entry can be stored as a hidden duplicate of `known`. A retry must not be refused by the rules
+   * for keys and edits. It must not follow a newer value of its key either, because a node that never gets `known`
+   * would take it for a new write.
+   */
+  #mayStoreHidden(entry: Entry, channel: Channel, known: number): boolean {
+    const { entries, keys } = this.#store;
+    if (channel.isCleared(entries.at(known))) return false;
+    if (!this.#hasSameContent(entry, known)) return true;
+    const { version } = entries.at(known);
+    const isReplaced = entry.key !== undefined && keys.of(channel.name)?.newestOf(entry.key)?.version !== version;
+    return !isReplaced && this.#refusalByKeyRules(entry, channel.slot.number) === null;
+  }
+
+  #hasSameContent(entry: Entry, address: number): boolean {
+    const held = this.#store.entries.at(address);
+    const { kind, key, replaces, data } = held.toEntry(held.log, entry.channel, '');
+    if (kind !== entry.kind || key !== entry.key || replaces !== entry.replaces) return false;
+    if (typeof data === 'string' || typeof entry.data === 'string') return data === entry.data;
+    return Buffer.compare(data, entry.data) === 0;
   }
 
   #isFromEarlierCall(address: number, firstTriedAt: number): boolean {

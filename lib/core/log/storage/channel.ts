@@ -401,13 +401,7 @@ export class Channel {
     this.#bytes += length;
     part.add(s, entry.previous);
     if (entry.isEdit) this.#edits++;
-    if (entry.isMessage) {
-      this.#messages++;
-      if (entry.isEnd && stamp > this.#endStamp) {
-        this.#endStamp = stamp;
-        this.#isEndWithoutContent = entry.isEndWithoutContent;
-      }
-    }
+    if (entry.isMessage) this.#messages++;
     if (stamp > this.#lastStamp) {
       this.#countInWindow(stamp);
       // pushing would change the shared `NO_ENTRIES`
@@ -425,6 +419,13 @@ export class Channel {
     }
     if (this.#addresses === NO_ENTRIES) this.#addresses = [address];
     else this.#addresses.splice(low, 0, address);
+  }
+
+  /** Call it when an entry that ends the channel is inserted, or is no longer hidden. */
+  onEnd({ isMessage, stamp, isEndWithoutContent }: EntryReader): void {
+    if (!isMessage || stamp <= this.#endStamp) return;
+    this.#endStamp = stamp;
+    this.#isEndWithoutContent = isEndWithoutContent;
   }
 
   #countInWindow(stamp: number): void {

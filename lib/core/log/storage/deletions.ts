@@ -180,6 +180,7 @@ export class Deletions {
     this.#keys.onClearing(channel.name, stamp, now);
     for (const address of this.#deduplicator.freeIds(channel, before, now)) {
       const entry = this.#entries.at(address);
+      if (entry.isEnd) channel.onEnd(entry);
       if (entry.hasTags) this.#keys.onAdded(entry, /* isDisputed */ false, now);
       this.#onShown(channel, address, now);
     }

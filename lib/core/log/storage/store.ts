@@ -430,6 +430,7 @@ export class ChannelStore {
     const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
     channel.insert(address, part, entry, this.entries, now);
+    if (entry.isEnd && !this.#isHiddenByOtherKind(stamp, other)) channel.onEnd(entry);
     const slot = this.slot(entry.slot);
     this.#raiseStamp(slot, stamp, now);
     this.closed.onStored(stamp);
@@ -480,6 +481,11 @@ export class ChannelStore {
     if (channel.soleUser === user || channel.soleUser === NO_USER) return;
     this.#chargeChannel(channel, userBytes, null);
     channel.setSoleUser(NO_USER);
+  }
+
+  /** Whether an end has the id of an earlier entry that is not an end. Readers do not get it, so the channel stays open. */
+  #isHiddenByOtherKind(stamp: number, other: OtherEntry | null): boolean {
+    return typeof other === 'number' && this.entries.stampOf(other) < stamp && !this.entries.at(other).isEnd;
   }
 
   /** Whether readers may have got either entry of a message that is stored twice. If both are in one log, its owner has delivered only one. */
