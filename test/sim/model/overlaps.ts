@@ -7,7 +7,7 @@ import type { Outage, Period } from './history.js';
 /** For 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
 const PATIENT_MS = 34_000;
 /** docs/guarantees.md: recovery takes about half a minute if machines vanish. */
-const VANISHED_MS = 30_000;
+export const VANISHED_MS = 30_000;
 
 /** The periods of overlapping faults. `meetMs` is the time that nodes need to recover from a fault. */
 export function overlapsOf(outages: readonly Outage[], meetMs: number): Period[] {

@@ -125,6 +125,12 @@ class Story {
     return this;
   }
 
+  vanishes(at: number): this {
+    const period = { from: at * 1_000, to: at * 1_000 + 500 };
+    this.history.outages.push({ kind: 'unsettled', nodes: [], ...period, hasVanished: true });
+    return this;
+  }
+
   returns(at: number): this {
     const times = { calledAt: at * 1_000, subscribedAt: at * 1_000, endedAt: NEVER };
     this.history.readings.push({ user: 'ann', channel: 'room', ...times, events: [] });
@@ -533,6 +539,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'available',
     story().away(0, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'order' }),
     story().away(9, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'unknown' }),
+  ],
+  [
+    'a publish that nothing refuses is in doubt after a machine has vanished',
+    'available',
+    story().vanishes(2).write(20, 'publish', 'x', { user: 'ann', outcome: 'unknown' }),
+    story().write(1, 'end', 'e').vanishes(2).write(20, 'publish', 'x', { user: 'ann', outcome: 'unknown' }),
   ],
   [
     'a message to an absent user is not reported after a cut',

@@ -122,10 +122,16 @@ class Judge {
   }
 
   /** Whether the refusal can be right; undefined if the outcome is no refusal, but a failure. */
-  #hasCause(channel: ChannelModel, write: Write): boolean | undefined {
+  #hasCause(channel: ChannelModel, write: Write, outcome = write.outcome): boolean | undefined {
     const { calledAt, returnedAt } = write;
     const earlier = channel.writes.filter((other) => other !== write && other.calledAt <= returnedAt);
-    switch (write.outcome) {
+    switch (outcome) {
+      case 'unknown': {
+        // a client's retry was refused, but its first attempt went to a vanished machine, which may have stored it
+        const isInDoubt = write.user !== '' && this.#timeline.mayHideVanishedNode(calledAt);
+        const refusals = write.kind === 'edit' ? ['ended', 'not-found'] : ['ended'];
+        return (isInDoubt && refusals.some((refusal) => this.#hasCause(channel, write, refusal))) || undefined;
+      }
       case 'exists':
         return earlier.some((set) => {
           // the repeat of a claim that has lost is refused too, also if it had won on one side of a split

@@ -1,6 +1,6 @@
 /** Says in which condition the cluster was at a time, because some promises are suspended while nodes are away. */
 import { NEVER, type Outage, type Period, type ReaderRecord, type Settings } from './history.js';
-import { overlapsOf } from './overlaps.js';
+import { overlapsOf, VANISHED_MS } from './overlaps.js';
 
 /** docs/guarantees.md: callers and readers are served within this time after a fault. */
 export const SOON_MS = 10_000;
@@ -115,6 +115,11 @@ export class Timeline {
   /** There was one fault at a time, or none, so the rules of precision apply. */
   isPrecise(from: number, to: number): boolean {
     return !this.overlappingFaults.some((period) => overlaps(period, from, to));
+  }
+
+  /** Machines have vanished so recently that a client may still be connected to one. */
+  mayHideVanishedNode(at: number): boolean {
+    return this.#outages.some(({ hasVanished, from }) => hasVanished && from <= at && at < from + VANISHED_MS);
   }
 
   isSuspended(from: number, to: number): boolean {
