@@ -116,6 +116,8 @@ export class GroupLedger {
   #readUpTo: PatternPlace;
   /** Open messages of the saved ledger that have not been read again yet. */
   #toFind: (PatternPlace & Attempts)[] = [];
+  /** The last record that was taken from `#toFind`. */
+  #lastFound: PatternPlace | undefined;
   #deadLetters: number;
   /**
    * For each deferred channel, the place up to which it has been read. Invariant: no task of the channel is after this
@@ -281,7 +283,12 @@ export class GroupLedger {
   #takeRecordOf(item: PatternItem): Attempts | undefined {
     const records = this.#toFind;
     const index = records.findIndex((record) => comparePlaces(record, item) >= 0);
-    if (index >= 0 && comparePlaces(records[index]!, item) === 0) return records.splice(index, 1)[0];
+    if (index >= 0 && comparePlaces(records[index]!, item) === 0) {
+      this.#lastFound = records[index];
+      return records.splice(index, 1)[0];
+    }
+    // two nodes may have given this place to different entries, and a record does not say which of them is open
+    if (this.#lastFound !== undefined && comparePlaces(this.#lastFound, item) === 0) return UNTRIED;
     if (!isGapOnReread(item)) return undefined;
     // a gap only matters if a message that it stands for is open
     const isMissing = (record: PatternPlace): boolean =>

@@ -83,7 +83,7 @@ export class LateEntries {
     const retry = others.find((other) => entries.stampOf(other) > own!.stamp);
     const isInTime = !isPassed && own !== null && own.stamp > closed.of(rank);
     if (isInTime && retry === undefined) return;
-    const knownAt = this.#notes.takeStamp();
+    const knownAt = this.#store.stamps.takeLater(this.#parts.slices.now);
     const place =
       retry === undefined ? { stamp: knownAt, rank: rank + RANKS.late } : { stamp: entries.stampOf(retry), rank };
     const record = { own, place, knownAt, channel: channel.name };

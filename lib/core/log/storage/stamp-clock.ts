@@ -28,6 +28,8 @@ export class StampClock {
   readonly #origins = new Map<StampBound, number>();
   /** Where this node's stamps begin within a millisecond. */
   #offset = 0;
+  /** This node's index among the members, and their number. */
+  #turn = { index: 0, count: 1 };
 
   constructor(closed: ClosedStamps, ports: Pick<ChannelsPorts, 'timeAt'>) {
     this.#closed = closed;
@@ -36,8 +38,22 @@ export class StampClock {
 
   /** A failed member may still be writing, and may have noticed nothing. The offset 0 is left to such members. */
   onTable({ members }: Table, self: NodeId): void {
-    const share = members.every(({ live }) => live) ? 0 : 1 + members.findIndex(({ id }) => id === self);
+    const index = members.findIndex(({ id }) => id === self);
+    const share = members.every(({ live }) => live) ? 0 : 1 + index;
     this.#offset = Math.floor((share * STAMPS_PER_MS) / (members.length + 1));
+    if (index >= 0) this.#turn = { index, count: members.length };
+  }
+
+  /**
+   * Takes the stamp of a late entry's later place. After a partition, both sides place entries of the same slot at the
+   * same time, and often count on from the same closed stamp. Of n members, each therefore uses only every nth stamp.
+   */
+  takeLater(now: number): number {
+    const { index, count } = this.#turn;
+    const first = this.#closed.take(Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS);
+    const stamp = first + ((index + count - (first % count)) % count);
+    this.#closed.raiseFloor(stamp);
+    return stamp;
   }
 
   /** Call it soon after a bound has risen to this stamp, so that the slow clocks of all nodes agree. */
