@@ -320,9 +320,10 @@ test('an upgrade that cannot be served is answered with an HTTP error', async (t
 test('an invalid handshake gets an error answer', async (t) => {
   const node = await startNode(t);
   const { port } = new URL(node.url);
-  for (const upgrade of ['websocket', 'h2c']) {
+  // a declined offer of HTTP/2 is an ordinary request, whose connection would otherwise stay open
+  for (const headers of ['Connection: Upgrade\r\nUpgrade: websocket', 'Connection: Upgrade, close\r\nUpgrade: h2c']) {
     const socket = connect(Number(port), '127.0.0.1');
-    socket.write(`GET /v1/ws HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\nUpgrade: ${upgrade}\r\n\r\n`);
+    socket.write(`GET /v1/ws HTTP/1.1\r\nHost: 127.0.0.1\r\n${headers}\r\n\r\n`);
     let answer = '';
     for await (const chunk of socket) answer += String(chunk);
     t.regex(answer, /^HTTP\/1.1 400 /);
