@@ -152,8 +152,8 @@ export class Dials {
     // if this process is dialing the peer too, its waiting messages use this link instead
     const pending = connections.dials.get(id);
     connections.dials.delete(id);
-    // a program that dialed only a URL must learn which peer that is
-    if (!end.open || dialedUrl !== undefined) {
+    // a client must learn which peer its URL leads to
+    if (!end.open || (dialedUrl !== undefined && !process.program.isNode)) {
       end.open = true;
       world.trace.add(world.now, 'up', process.host, peer.host, 0);
       process.program.onLinkUp(id, peer.program.generation, world.now + process.clockOffset, dialedUrl);

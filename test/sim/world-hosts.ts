@@ -13,6 +13,8 @@ export interface Program {
   /** The id by which peers know it. */
   readonly id: string;
   readonly generation: number;
+  /** A node is not told when its dial leads to a peer with which it has a link, because the real one drops that duplicate. */
+  readonly isNode?: boolean;
   start(now: number): void;
   tick(now: number): void;
   /** When `tick` must be called next; infinity if there is nothing to do. */

@@ -117,6 +117,16 @@ test('sending a message opens a link, both ends are notified, and messages keep 
   t.deepEqual(b.log, ['up n0', ...Array.from({ length: 20 }, (_, i) => `n0: ${i}`)]);
 });
 
+test('a node that dials a peer with which it has a link is not told of a new link, because the peer is not either', (t) => {
+  const { world, a, b } = startTwo();
+  Object.assign(a, { isNode: true });
+  send(world, a, b, 'x');
+  a.ports.dial(b.ports.url);
+  world.run(world.now + 100);
+  t.deepEqual(a.log, ['up n1']);
+  t.deepEqual(b.log, ['up n0', 'n0: x']);
+});
+
 test('a process that exits closes its links, and its address refuses connections. A silent host does neither', (t) => {
   const { world, a, b } = startTwo();
   send(world, a, b, 'x');

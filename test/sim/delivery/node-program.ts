@@ -77,6 +77,7 @@ export const JOURNAL_READ_MS = 300;
 const isClient = (id: string): boolean => id.startsWith('client-');
 
 export class DeliveryNodeProgram implements Program {
+  readonly isNode = true;
   readonly id: NodeId;
   readonly generation: number;
   readonly core: Core;

@@ -120,6 +120,7 @@ export function frameType(frame: unknown): string {
 }
 
 export class MemberProgram implements Program {
+  readonly isNode = true;
   readonly id: NodeId;
   readonly generation: number;
   readonly membership: Membership;

@@ -44,6 +44,7 @@ export interface NodeProgramOptions {
 }
 
 export class NodeProgram implements Program {
+  readonly isNode = true;
   readonly id: NodeId;
   readonly generation: number;
   readonly host: number;
