@@ -46,7 +46,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'the silent nodes of a failed deploy stay members',
-    edit: { file: 'core/deploys', find: 'isSeenToEnd || this.#hasSuccessor', replace: 'isSeenToEnd' },
+    edit: { file: 'core/deploys', find: '(member) || this.#hasSuccessor', replace: '(member)' },
     profile: 'deploy',
     seeds: [2],
   },
