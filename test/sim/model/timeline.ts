@@ -126,11 +126,14 @@ export class Timeline {
     return this.#outages.some((outage) => outage.kind === 'suspended' && overlaps(outage, from, to));
   }
 
-  /** The times in which a reader gets nothing by its own fault. After a fault of a node, a dead worker's lease may begin again. */
+  /**
+   * The times in which a reader gets nothing by its own fault. A dead worker's lease expires only when another worker is
+   * free to ask for jobs. Until then, it begins again at each new owner.
+   */
   pausesOf({ pauses = [], crashedAt = [] }: ReaderRecord, others: readonly Period[] = []): Period[] {
     const crashes = crashedAt.map((at) => ({
       from: at,
-      to: this.isCalm(at, at + SOON_MS) ? at : this.deliveryDueAt(at, others),
+      to: this.isCalm(at, afterFree(at, pauses)) ? at : this.deliveryDueAt(at, [...pauses, ...others]),
     }));
     return [...pauses, ...crashes, ...others];
   }
