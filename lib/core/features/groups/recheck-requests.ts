@@ -3,8 +3,10 @@
  * have read past those jobs. See "After a partition" in docs/design/groups.md.
  */
 
+import { LIMITS } from '../../../base/limits.js';
+import { remember } from '../../../base/remember.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
-import type { Slot } from '../../../wire/ids.js';
+import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { Hold } from '../../../wire/peer/holds.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { StampedNote } from '../../log/faults/notes.js';
@@ -44,6 +46,8 @@ interface Snapshot {
   readonly closed: number;
   /** The nodes without which it had closed stamps, and since when. */
   readonly failures: readonly StampedNote<'failed'>[];
+  /** When each node was last an owner in this node's table. A node that a deploy forgets at once is not in `failures`. */
+  readonly ownersAt: ReadonlyMap<NodeId, number>;
 }
 
 interface Return {
@@ -56,7 +60,15 @@ interface Return {
 export class RecheckRequests {
   readonly #parts: RecheckParts;
   readonly #store: ChannelStore;
-  #older: Snapshot = { takenAt: 0, wasOwner: false, stamp: 0, holds: new Map(), closed: 0, failures: [] };
+  #older: Snapshot = {
+    takenAt: 0,
+    wasOwner: false,
+    stamp: 0,
+    holds: new Map(),
+    closed: 0,
+    failures: [],
+    ownersAt: new Map(),
+  };
   #newer = this.#older;
   #nextSnapshotAt = 0;
   /** This node's `passed` note, as far as it has been handled. */
@@ -92,7 +104,13 @@ export class RecheckRequests {
 
   #takeSnapshot(stamp: number): Snapshot {
     const { notes, placement, self, slices } = this.#parts;
+    const ownersAt = new Map(this.#newer.ownersAt);
+    for (const id of placement.owners()) {
+      ownersAt.delete(id);
+      remember(ownersAt, id, stamp, LIMITS.membersMax);
+    }
     return {
+      ownersAt,
       takenAt: slices.now,
       wasOwner: placement.listsAsLive(self),
       stamp,
@@ -174,11 +192,13 @@ export class RecheckRequests {
     this.#onStored();
   }
 
-  /** The other side has seen nothing of what this node has closed while they were apart. */
-  #closedWithOtherSide({ closed, failures }: Snapshot): number {
+  /** The other side has seen nothing of what this node has closed while they were apart, which began before it noticed. */
+  #closedWithOtherSide({ closed, failures, ownersAt, stamp: takenAt }: Snapshot): number {
     const { placement, self } = this.#parts;
-    const ofOtherSide = failures.filter(({ node }) => node !== self && placement.listsAsLive(node));
-    return Math.min(closed, ...ofOtherSide.map(({ stamp }) => stamp));
+    const lost = [...ownersAt].flatMap(([node, stamp]) => (stamp < takenAt ? { node, stamp } : []));
+    const ofOtherSide = [...failures, ...lost].filter(({ node }) => node !== self && placement.listsAsLive(node));
+    const noticedAt = Math.min(...ofOtherSide.map(({ stamp }) => stamp));
+    return closed < noticedAt ? closed : Math.max(0, noticedAt - TOGETHER);
   }
 
   /** Whether a holder of the slot has stayed with the readers. It then had all that this node had committed. */

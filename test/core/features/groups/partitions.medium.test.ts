@@ -123,6 +123,32 @@ test('a group keeps an open job that turns out to be a duplicate of one from the
   t.deepEqual([...early, ...workOffAt(cluster, near)], ['twice']);
 });
 
+test('a single old instance asks for a recheck of what it stored before it noticed the partition', (t) => {
+  const cluster = new PatternCluster(1);
+  const old = cluster.live[0]!;
+  cluster.putGroup('job:*', LEASE_MS);
+  const options = { seeds: [0], channels: cluster.channels, slots: 16, deployment: 'v2' };
+  const fresh = [cluster.start(options), cluster.start(options), cluster.start(options)];
+  cluster.runUntil(() => cluster.agreed(4), 20_000);
+  cluster.run(2_000);
+  const channel = CHANNELS.find((name) => cluster.ownerOf(name) === old)!;
+  cluster.isolate(...fresh);
+  cluster.publish(old, channel, 'early');
+  cluster.run(100);
+  const { lastStamp, slot } = old.core.channels.store.channel(channel)!;
+  cluster.run(10_000);
+  t.is(old.core.membership.members().length, 1);
+  t.true(cluster.send('late', { channel }, old).ok);
+  t.deepEqual(workOffAt(cluster, fresh[0]!), []);
+
+  cluster.rejoin();
+  const { entries } = cluster.page(old, 'state', GROUP_CHANNEL, 100);
+  const requests = entries.filter(({ key }) => key?.startsWith(RECHECK_PREFIX));
+  const logs = requests.flatMap(({ data }) => JSON.parse(data as string).logs);
+  t.true(logs.some(([number, , from]) => number === slot.number && from <= lastStamp));
+  t.deepEqual(workOffAt(cluster, old).sort(), ['early', 'late']);
+});
+
 test('a group gets the waiting jobs of nodes that were down, and repeats none that it has finished meanwhile', (t) => {
   const { cluster, near, far, send, workOff } = withSides();
   send('waiting', near);
