@@ -99,7 +99,7 @@ export class RecheckRequests {
     if (!isInterrupted || !this.#store.holds.hasGroups) return;
     // the journal may already have the other side's holds, so they are left out, and the whole absence is rechecked
     const before = { ...this.#newer, holds: new Map(), closed: Math.max(0, this.#passedAt - TOGETHER) };
-    this.#return = { before, awaySince: before.closed, ownerSince: null };
+    this.#return = { before, awaySince: this.#passedAt, ownerSince: null };
   }
 
   #takeSnapshot(stamp: number): Snapshot {

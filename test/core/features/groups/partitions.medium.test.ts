@@ -312,6 +312,28 @@ test('a group that is created again while its holders are down keeps its waiting
   );
 });
 
+test('a node that crashes twice repeats no job because of a gap from before its absence', (t) => {
+  const { cluster, far, send, workOff } = withSides();
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  workOff();
+  cluster.rejoin();
+  workOff();
+  cluster.run(15_000);
+  send('once', far[0]!);
+  t.deepEqual(workOff(), ['once']);
+
+  for (let crashes = 0; crashes < 2; crashes++) {
+    const node = cluster.live.find(({ index }) => index === far[0]!.index)!;
+    cluster.kill(node);
+    cluster.run(3_000);
+    workOff();
+    restartAll(cluster, [node]);
+  }
+  cluster.run(15_000);
+  t.deepEqual(workOff(), []);
+});
+
 test('a group gets the jobs of nodes that are killed in the moment of their return', (t) => {
   for (const delayMs of [0, 100]) {
     const { cluster, far, send, workOff } = withSides();
