@@ -192,12 +192,18 @@ export class RecheckRequests {
     this.#onStored();
   }
 
-  /** The other side has seen nothing of what this node has closed while they were apart, which began before it noticed. */
+  /** The other side has seen nothing of what this node has closed while they were apart, which began before either noticed. */
   #closedWithOtherSide({ closed, failures, ownersAt, stamp: takenAt }: Snapshot): number {
     const { placement, self } = this.#parts;
-    const lost = [...ownersAt].flatMap(([node, stamp]) => (stamp < takenAt ? { node, stamp } : []));
-    const ofOtherSide = [...failures, ...lost].filter(({ node }) => node !== self && placement.listsAsLive(node));
-    const noticedAt = Math.min(...ofOtherSide.map(({ stamp }) => stamp));
+    const isBack = (node: NodeId): boolean => node !== self && placement.listsAsLive(node);
+    // a node of the other side may have ended since, so a failure at about the time of this node's own counts too
+    const isOfOtherSide = ({ node, stamp }: StampedNote<'failed'>): boolean =>
+      isBack(node) || (node !== self && stamp > this.#passedAt - TOGETHER);
+    const noticedAt = Math.min(
+      this.#passedAt,
+      ...failures.filter(isOfOtherSide).map(({ stamp }) => stamp),
+      ...[...ownersAt].flatMap(([node, stamp]) => (stamp < takenAt && isBack(node) ? stamp : [])),
+    );
     return closed < noticedAt ? closed : Math.max(0, noticedAt - TOGETHER);
   }
 

@@ -52,6 +52,15 @@ function restartAll(cluster: PatternCluster, nodes: readonly TestNode[]): void {
 const keysOfGroup = (cluster: PatternCluster): number =>
   cluster.ownerOf(GROUP_CHANNEL).core.channels.store.keys.of(GROUP_CHANNEL)?.count ?? 0;
 
+/** The earliest stamp from which the channel's slot is to be rechecked. */
+function recheckOf(cluster: PatternCluster, channel: string): number {
+  const node = cluster.live[0]!;
+  const { entries } = cluster.page(node, 'state', GROUP_CHANNEL, 100);
+  const requests = entries.filter(({ key }) => key?.startsWith(RECHECK_PREFIX));
+  const logs = requests.flatMap(({ data }) => JSON.parse(data as string).logs);
+  return Math.min(...logs.flatMap(([slot, , from]) => (slot === node.core.placement.slotOf(channel) ? from : [])));
+}
+
 test('a group gets the jobs of a side that had all copies of their channel, but no finished ones', (t) => {
   const { cluster, far, send, workOff } = withSides();
   cluster.isolate(...far);
@@ -135,18 +144,36 @@ test('a single old instance asks for a recheck of what it stored before it notic
   cluster.isolate(...fresh);
   cluster.publish(old, channel, 'early');
   cluster.run(100);
-  const { lastStamp, slot } = old.core.channels.store.channel(channel)!;
+  const { lastStamp } = old.core.channels.store.channel(channel)!;
   cluster.run(10_000);
   t.is(old.core.membership.members().length, 1);
   t.true(cluster.send('late', { channel }, old).ok);
   t.deepEqual(workOffAt(cluster, fresh[0]!), []);
 
   cluster.rejoin();
-  const { entries } = cluster.page(old, 'state', GROUP_CHANNEL, 100);
-  const requests = entries.filter(({ key }) => key?.startsWith(RECHECK_PREFIX));
-  const logs = requests.flatMap(({ data }) => JSON.parse(data as string).logs);
-  t.true(logs.some(([number, , from]) => number === slot.number && from <= lastStamp));
+  t.true(recheckOf(cluster, channel) <= lastStamp);
   t.deepEqual(workOffAt(cluster, old).sort(), ['early', 'late']);
+});
+
+test('a node that has served alone asks for a recheck although the only peer that it knew has ended', (t) => {
+  const cluster = new PatternCluster(2);
+  cluster.putGroup('job:*', LEASE_MS);
+  cluster.run(2_000);
+  const [near, far] = cluster.live as [TestNode, TestNode];
+  cluster.isolate(far);
+  const joiner = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16 });
+  cluster.cut(far, joiner);
+  cluster.run(10_000);
+  t.true(cluster.send('far', { channel: 'job:0' }, far).ok);
+  const { lastStamp } = far.core.channels.store.channel('job:0')!;
+  for (const node of [far, near]) cluster.next(100, 0, node);
+  cluster.run(3_000);
+
+  cluster.kill(near);
+  cluster.dropsFramesSilently = false;
+  cluster.heal();
+  cluster.run(40_000);
+  t.true(recheckOf(cluster, 'job:0') <= lastStamp);
 });
 
 test('a group gets the waiting jobs of nodes that were down, and repeats none that it has finished meanwhile', (t) => {
