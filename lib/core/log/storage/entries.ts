@@ -126,7 +126,8 @@ export class Entries extends Segments {
   /** The address of the channel's entry with the number `s` in this log. */
   addressOf(channel: Channel, log: SlotLog, s: number): number | undefined {
     const recent = log.recentAddress(s);
-    if (recent !== undefined) return this.isHeld(recent) ? recent : undefined;
+    if (recent !== undefined)
+      return this.isHeld(recent) && this.at(recent).isOfChannel(channel.name) ? recent : undefined;
     const { upTo } = this.around(channel, log, s);
     return upTo >= 0 && this.sOf(channel.at(upTo)!) === s ? channel.at(upTo) : undefined;
   }

@@ -41,7 +41,7 @@ function channelOf(writers: readonly (readonly [log: number, step: number])[], r
     const { log, s, user, explicitId, publisher, seq } = store.entries.at(channel.at(i)!);
     return { address: channel.at(i)!, log, s, user, explicitId, publisher, seq };
   });
-  return { entries: store.entries, channel, logs, all };
+  return { store, entries: store.entries, channel, logs, all };
 }
 
 const writer = fc.tuple(fc.nat(2), fc.integer({ min: 1, max: 3 }));
@@ -62,6 +62,18 @@ test('entries are found by their numbers, however logs overlap', (t) => {
     }),
     { seed: 1, numRuns: 40 },
   );
+});
+
+test('the number of an entry of another channel finds nothing', (t) => {
+  const { store, entries, channel, logs, all } = channelOf([[0, 1]], 0);
+  const [log] = logs;
+  const place = { slot: 0, log: log!.id, s: 2, previous: 0, stamp: 2, isFirst: false };
+  const bytes = bytesOf({ channel: 'd', user: '', explicitId: 'm', data: '0', publisher: '', seq: 0 }, place);
+  store.addReceived(log!, bytes, 0, new EntryReader().read(bytes, 0), 0);
+
+  t.is(entries.addressOf(channel, log!, 1), all[0]!.address);
+  t.is(entries.addressOf(channel, log!, 2), undefined);
+  t.is(entries.addressOf(store.channel('d')!, log!, 2), store.channel('d')!.at(0));
 });
 
 test('a long channel finds each message by its user and id, and by its publisher and number', (t) => {
