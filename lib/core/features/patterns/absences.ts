@@ -16,8 +16,8 @@ import type { Repairs } from '../../log/faults/repairs.js';
 import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import type { NoteParts } from './parts.js';
 
-/** From this version on, a returning node adds a gap if it has served alone. */
-const WIRE_WITH_ALONE_CHECK = 5;
+/** From these versions on, a returning node adds a gap if it has served alone, or together with other absent nodes. */
+const WIRE_WITH_APART_CHECK = { alone: 5, together: 6 } as const;
 
 const hashOf = (names: readonly string[]): number => hashText(names.join(), 0);
 
@@ -36,12 +36,12 @@ export class Absences {
    */
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /**
-   * In a cluster of two, the process of the silent peer. Only that process knows whether it has served alone or has
-   * merely stalled, so it decides on the gap if it returns.
+   * The process of the peer that has fallen silent last, if all earlier failures are repaired. Only that process knows
+   * whether it has served apart or has merely stalled, so it decides on the gap if it returns and has this `wire`.
    */
-  #silentPeer: string | null = null;
-  /** This process has served without any of its peers up to this stamp; infinity while it still does. */
-  #aloneUpTo = 0;
+  #silentPeer: { readonly process: string; readonly wire: number } | null = null;
+  /** This process has served on one side of a possible partition up to this stamp; infinity while it still does. */
+  #apartUpTo = 0;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
   /** The failed members. One that a deploy forgets before the next read needs that note too, because it may only be cut off. */
@@ -97,11 +97,23 @@ export class Absences {
       if (stopped !== null && awaitedMembers.every(isReturning)) stopped.wasReadOnReturn = true;
       else partitioned = absent;
     }
-    const [peer, other] = awaitedMembers;
-    if (other !== undefined || store.options.acks === 1) this.#silentPeer = null;
-    else if (peer !== undefined && !this.#partitioned.has(peer)) this.#silentPeer = this.#processOf(peer);
+    this.#rememberSilentPeer();
     for (const id of partitioned) this.#partitioned.add(id);
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
+  }
+
+  #rememberSilentPeer(): void {
+    const { channels, membership } = this.#parts;
+    const { acks, copies } = channels.store.options;
+    const failedAt = (id: NodeId): number => membership.get(id)?.stateSince ?? 0;
+    const [peer, ...earlier] = channels.health.awaitedMembers.toSorted((a, b) => failedAt(b) - failedAt(a));
+    const isSingleFault = earlier.every((id) => this.#repairs.isRepaired(id));
+    const mayHaveAllCopies = earlier.length + 1 >= Math.max(2, copies);
+    if (!isSingleFault || mayHaveAllCopies || acks === 1) this.#silentPeer = null;
+    else if (peer !== undefined && !this.#partitioned.has(peer)) {
+      const wire = WIRE_WITH_APART_CHECK[earlier.length === 0 ? 'alone' : 'together'];
+      this.#silentPeer = { process: this.#processOf(peer), wire };
+    }
   }
 
   #rememberStopped(): void {
@@ -133,16 +145,17 @@ export class Absences {
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     const notes = this.#notes;
-    const { failedMembers, refusesPublishes } = this.#parts.channels.copies;
-    if (owners.length > 1) this.#aloneUpTo = Math.min(this.#aloneUpTo, stamp);
-    else if (failedMembers.length > 0 && !refusesPublishes) this.#aloneUpTo = Number.POSITIVE_INFINITY;
+    const { copies, health, store } = this.#parts.channels;
+    const lacksSide = health.awaitedMembers.length >= Math.max(2, store.options.acks);
+    if (owners.length > 1 && !lacksSide) this.#apartUpTo = Math.min(this.#apartUpTo, stamp);
+    else if (copies.failedMembers.length > 0 && !copies.refusesPublishes) this.#apartUpTo = Number.POSITIVE_INFINITY;
     if (this.#stopped !== null && owners.includes(this.#stopped.id)) this.#settleStopped();
     this.#rememberStopped();
     // the peer needs the `passed` note to decide, and notes expire during a long absence
     const decidesItself = (id: NodeId): boolean =>
-      this.#processOf(id) === this.#silentPeer &&
+      this.#processOf(id) === this.#silentPeer?.process &&
       notes.stampOf({ kind: 'passed', node: id }) > 0 &&
-      (this.#parts.network.wireOf(id) ?? 0) >= WIRE_WITH_ALONE_CHECK;
+      (this.#parts.network.wireOf(id) ?? 0) >= this.#silentPeer.wire;
     const returned = owners.filter((id) => this.#partitioned.delete(id) && !decidesItself(id));
     const isGone = ([id, since]: [NodeId, number]): boolean =>
       this.#parts.membership.get(id) === undefined || notes.stampOf({ kind: 'forgot', node: id }) > since;
@@ -206,7 +219,7 @@ export class Absences {
     notes.addGapIfNeeded({
       type: 'own-return',
       hasServedApart:
-        this.#aloneUpTo > Math.min(togetherAt, passedAt) || this.#witnessesAt(togetherAt, owners).some(isReturningToo),
+        this.#apartUpTo > Math.min(togetherAt, passedAt) || this.#witnessesAt(togetherAt, owners).some(isReturningToo),
       hasWitnesses: failures.every((at) => this.#hasWitnessesOf(at, owners)),
       returning: Math.max(...failures.map((at) => owners.length - this.#witnessesAt(at, owners).length)),
     });
