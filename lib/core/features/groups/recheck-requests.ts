@@ -121,10 +121,13 @@ export class RecheckRequests {
   }
 
   #check(now: number): void {
-    const passedAt = this.#parts.notes.stampOf({ kind: 'passed', node: this.#parts.self });
-    if (passedAt > this.#passedAt && this.#store.holds.hasGroups)
+    const { notes, self } = this.#parts;
+    const passedAt = notes.stampOf({ kind: 'passed', node: self });
+    // a note that has expired here may come back from a peer's journal
+    const handledUpTo = Math.max(this.#passedAt, notes.stampOf({ kind: 'requested', node: self }));
+    if (passedAt > handledUpTo && this.#store.holds.hasGroups)
       this.#return ??= { before: this.#older, awaySince: Math.min(passedAt, this.#older.stamp), ownerSince: null };
-    this.#passedAt = passedAt;
+    this.#passedAt = Math.max(this.#passedAt, passedAt);
     if (this.#return !== null) return this.#requestIfDue(this.#return, now);
     if (now < this.#nextSnapshotAt) return;
     this.#nextSnapshotAt = now + SNAPSHOT_MS;

@@ -442,6 +442,25 @@ test('a group that was created again during a partition gets no older jobs', (t)
   t.deepEqual(workOff(), ['far']);
 });
 
+test('an expired note of an absence that comes back causes no second recheck', (t) => {
+  const { cluster, far, send, workOff } = withSides();
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  workOff();
+  cluster.rejoin();
+  workOff();
+  const records = cluster.live.map(({ core }) => core.channels.store.faults);
+  const notes = (['passed', 'missed'] as const).flatMap((kind) => [...records[0]!.ofKind(kind)]);
+  for (const record of records) record.trimBefore(Number.MAX_SAFE_INTEGER, () => undefined);
+  cluster.run(3_000);
+  send('once', far[0]!);
+  t.deepEqual(workOff(), ['once']);
+
+  for (const record of records) for (const { stamp, ...note } of notes) record.raise(note, stamp);
+  cluster.run(12_000);
+  t.deepEqual(workOff(), []);
+});
+
 test('the request for a recheck goes after an hour, or with its group', (t) => {
   for (const isDeleted of [false, true]) {
     const { cluster, near, far, send, workOff } = withSides();
