@@ -65,6 +65,8 @@ export class Absences {
     this.#backBeforeRestart = this.#notes.stampOf({ kind: 'back', node: this.#parts.self });
     const latest = this.#notes.latest('failed');
     this.#failuresBeforeRestart = this.#notes.ofKind('failed').filter(({ stamp }) => stamp === latest);
+    for (const { node, stamp } of this.#notes.ofKind('apart'))
+      if (stamp > this.#notes.stampOf({ kind: 'back', node })) this.#partitioned.add(node);
   }
 
   onTable(): void {
@@ -98,7 +100,10 @@ export class Absences {
       else partitioned = absent;
     }
     this.#rememberSilentPeer();
-    for (const id of partitioned) this.#partitioned.add(id);
+    for (const node of partitioned) {
+      this.#partitioned.add(node);
+      this.#notes.raise({ kind: 'apart', node }, this.#notes.stampOf({ kind: 'passed', node }));
+    }
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
   }
 
@@ -208,7 +213,7 @@ export class Absences {
     if (passedAt <= checkedUpTo) return;
     if (this.#parts.channels.store.holds.hasGroups)
       notes.raise({ kind: 'returned', node: self }, notes.stampOf({ kind: 'passed', node: self }));
-    // If a witness is returning too, both sides of a partition had readers. Unlike `#partitioned`, notes survive a restart.
+    // If a witness is returning too, both sides of a partition had readers.
     const isReturningToo = (node: NodeId): boolean =>
       notes.stampOf({ kind: 'passed', node }) > notes.stampOf({ kind: 'back', node });
     // Nodes that were absent together return one by one, so a table in between may list one as a witness of another.

@@ -54,6 +54,8 @@ const FIELDS = {
   failed: { node, witnesses: hash },
   /** A reader has advanced while the node was absent. */
   passed: { node },
+  /** At its `passed` note with this stamp, the node may have been serving on the other side of a partition. */
+  apart: { node },
   /** Patterns may have been read up to the stamp. Earlier releases write this instead of `passed`. */
   read: {},
   /** The node has checked its `failed` and `passed` notes up to the stamp. */

@@ -193,6 +193,27 @@ test('a partition with readers on both sides gives a gap, also if all nodes rest
   t.true(shown(cluster.readAll('order:*', during).items).includes(GAP_OF_ALL));
 });
 
+test('a partition with a reader on one side gives a gap, also if all nodes restart before it heals', (t) => {
+  for (const nodes of [2, 4]) {
+    const { cluster, position } = afterFirstMessage(nodes);
+    const [near] = cluster.nodes;
+    const far = cluster.nodes.slice(nodes / 2);
+    cluster.isolate(...far);
+    cluster.run(10_000);
+    for (let i = 0; i < 20; i++) t.true(cluster.send(i, { channel: `order:${i}` }, far[0]).ok);
+    cluster.run(5_000);
+    const first = cluster.readAll('order:*', position, near).position;
+    cluster.run(1_000);
+    const during = cluster.readAll('order:*', first, near).position;
+
+    for (const node of cluster.live) cluster.kill(node);
+    for (const node of [...cluster.nodes]) cluster.restart(node);
+    cluster.rejoin();
+
+    t.true(shown(cluster.readAll('order:*', during).items).includes(GAP_OF_ALL), `${nodes} nodes`);
+  }
+});
+
 test('if all journals lose their ends, only the readers that were in those ends get a gap', (t) => {
   for (const nodes of [1, 3, 5]) {
     const { cluster, position } = afterFirstMessage(nodes);

@@ -23,6 +23,7 @@ const NAMES: { [K in NoteKind]: Record<string, Omit<FaultNote<K>, 'kind'>> } = {
   trusted: { 'trusted n1': { node } },
   failed: { 'failed n1 -5': { node, witnesses: -5 } },
   passed: { 'passed n1': { node } },
+  apart: { 'apart n1': { node } },
   read: { read: {} },
   back: { 'back n1': { node } },
   returned: { 'returned n1': { node } },
