@@ -94,6 +94,20 @@ for (const side of ['here', 'there'] as const) {
   });
 }
 
+for (const deleted of ['earlier', 'later']) {
+  test(`a channel that both sides have ended stays ended when the ${deleted} end is deleted`, (t) => {
+    const { cluster, here, there } = split(keeping(100));
+    cluster.send(null, { kind: 'end', explicitId: 'earlier' }, here);
+    cluster.run(100);
+    cluster.send(null, { kind: 'end', explicitId: 'later' }, there);
+    cluster.rejoin();
+    t.is(codeOf(cluster.send(deleted, DELETION)), 'ok');
+    t.is(codeOf(cluster.send('too late')), 'ended');
+    t.is(codeOf(cluster.send(deleted === 'later' ? 'earlier' : 'later', DELETION)), 'ok');
+    t.is(codeOf(cluster.send('in time')), 'ok');
+  });
+}
+
 test('a retry that may be stored on an absent owner is not told that the channel has ended', (t) => {
   const cluster = new KeyedCluster(3);
   const owner = cluster.ownerOf('room');

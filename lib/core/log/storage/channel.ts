@@ -41,6 +41,13 @@ export interface Deletion {
   readonly askedAt: number;
 }
 
+interface End {
+  readonly stamp: number;
+  readonly isWithoutContent: boolean;
+}
+
+const NO_ENDS: readonly End[] = [];
+
 /** The state that must be kept when a channel without entries or producers is packed (packed-channel.ts). */
 export interface ChannelRemains
   extends Pick<
@@ -96,9 +103,8 @@ export class Channel {
   #inWindow = 0;
   #inWindowBefore = 0;
   #removedStamp = NO_STAMP;
-  /** Stamp of the message that ended the channel; 0 if none did. */
-  #endStamp = 0;
-  #isEndWithoutContent = false;
+  /** The messages that end the channel, oldest first. There are several if owners have not known of each other's end. */
+  #ends = NO_ENDS;
   #deliveredStamp = 0;
   /** Caches `othersInHead` for `#othersInHeadLog`. Setting that log to null invalidates the cache. */
   #othersInHead = '';
@@ -198,7 +204,7 @@ export class Channel {
 
   /** The newest message only ends the channel, and has nothing for an app to show. */
   get endsWithoutContent(): boolean {
-    return this.#isEndWithoutContent && this.hasEnded;
+    return this.hasEnded && this.#ends.at(-1)!.isWithoutContent;
   }
 
   /** All messages before this stamp are deleted, and their ids are free again. 0 if the channel was never cleared. */
@@ -224,7 +230,7 @@ export class Channel {
 
   /** Only valid while `hasEnded`. */
   get endStamp(): number {
-    return this.#endStamp;
+    return this.#ends.at(-1)?.stamp ?? 0;
   }
 
   get bytes(): number {
@@ -290,12 +296,12 @@ export class Channel {
 
   /** A message ended the channel. Only deletions are accepted until that message is removed or deleted. */
   get hasEnded(): boolean {
-    return this.#endStamp > this.#removedStamp;
+    return this.endStamp > this.#removedStamp;
   }
 
   /** Whether readers can already get the message that ended the channel. */
   get hasDeliveredEnd(): boolean {
-    return this.hasEnded && this.#endStamp <= this.#deliveredStamp;
+    return this.hasEnded && this.endStamp <= this.#deliveredStamp;
   }
 
   get deliveredStamp(): number {
@@ -423,9 +429,9 @@ export class Channel {
 
   /** Call it when an entry that ends the channel is inserted, or is no longer hidden. */
   onEnd({ isMessage, stamp, isEndWithoutContent }: EntryReader): void {
-    if (!isMessage || stamp <= this.#endStamp) return;
-    this.#endStamp = stamp;
-    this.#isEndWithoutContent = isEndWithoutContent;
+    if (!isMessage) return;
+    const others = this.#ends.filter((end) => end.stamp !== stamp && end.stamp > this.#removedStamp);
+    this.#ends = [...others, { stamp, isWithoutContent: isEndWithoutContent }].sort((a, b) => a.stamp - b.stamp);
   }
 
   #countInWindow(stamp: number): void {
@@ -482,7 +488,7 @@ export class Channel {
 
   onCleared(stamp: number): void {
     this.#clearedStamp = stamp;
-    if (this.#endStamp < stamp) this.#endStamp = 0;
+    if (this.#ends.length > 0) this.#ends = this.#ends.filter((end) => end.stamp >= stamp);
   }
 
   onRemovedClearing(stamp: number): void {
@@ -497,7 +503,7 @@ export class Channel {
   /** A deletion is about to erase the data of this entry. */
   onErasing({ stamp, isDuplicate, isMessage }: EntryReader): void {
     if (isMessage && !isDuplicate) this.#messages--;
-    if (stamp === this.#endStamp) this.#endStamp = 0;
+    if (this.#ends.length > 0) this.#ends = this.#ends.filter((end) => end.stamp !== stamp);
   }
 
   /** Hides a duplicate from history. `original` is the address of the same message's earlier entry, if that is still held. */
