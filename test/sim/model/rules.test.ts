@@ -612,6 +612,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     story().job(1, 20, true).away(2, 5, 'a').away(15, 30, 'b'),
     story().job(1, 20, true).overlapsUntil(30),
   ],
+  [
+    'overlapping faults repeat a job without a gap',
+    'delivered-once',
+    two().overlapsUntil(20).reader(100, 'x', 'y', 'y').by('group'),
+    two().overlapsUntil(20).reader(100, 'x', 'y', 'gap of all', 'y').by('group'),
+  ],
   ['overlapping faults lose a message', 'nothing-lost', two().overlapsUntil(20).read(3, 'history', 'y')],
   ['overlapping faults hide a message without a gap', 'no-silent-hole', two().overlapsUntil(20).reader(100, 'y')],
   ['overlapping faults undo a deletion', 'gone-is-gone', deleted().overlapsUntil(20).read(3, 'history', 'x')],

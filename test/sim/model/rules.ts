@@ -309,11 +309,13 @@ class Judge {
   }
 
   /**
-   * A group repeats a message whose lease has run out. Like a pattern, it also does after a split through which it has read. A subscriber
-   * only repeats what both sides have stored, after a gap: that may hide a clearing, which would have freed the id.
+   * A group repeats a message whose lease has run out, or after a gap while faults overlap. Like a pattern, it also does after a split
+   * through which it has read. A subscriber only repeats what both sides have stored, after a gap: that may hide a clearing, which would
+   * have freed the id.
    */
   #mayRepeat(reading: ReaderRecord, write: Write, at: number, isAfterGap: boolean): boolean {
     if (reading.by === undefined) return isAfterGap && this.#isDivided(write);
+    if (reading.by === 'group' && isAfterGap && !this.#timeline.isPrecise(at, at)) return true;
     const last = reading.events.findLast((e) => e.type === 'message' && e.text === write.text && e.at < at);
     return at >= (last?.lease?.endsAt ?? NEVER) || this.#hasReadDivided(reading, write, at);
   }
