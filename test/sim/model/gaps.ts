@@ -107,10 +107,13 @@ export class GapRules {
         'gap-for-deletion': () => recent.some(({ kind }) => kind === 'clear' || kind === 'delete'),
       };
     const missed = this.#mayHaveMissed(channel, reading, gap, recent);
-    const isKeptForGroup = ({ calledAt, returnedAt }: Write): boolean =>
-      reading.by === 'group' &&
-      calledAt > reading.subscribedAt &&
-      !timeline.hasOutageOf(LATE_WORK_MS, calledAt, returnedAt);
+    // an owner that is cut off also stores entries of its own, such as the removal of a bound key
+    const mayBeLate = (write: Write): boolean =>
+      timeline.hasOutageOf(LATE_WORK_MS, write.calledAt, write.returnedAt) ||
+      (channel.mayBeRewritten(write, gap.at) &&
+        timeline.hasOutageOf(LATE_WORK_MS, Math.max(since, write.calledAt), gap.at));
+    const isKeptForGroup = (write: Write): boolean =>
+      reading.by === 'group' && write.calledAt > reading.subscribedAt && !mayBeLate(write);
     return {
       ...ofEveryGap,
       'gap-for-stray-write': () => missed.some(isStray),

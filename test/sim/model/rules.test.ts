@@ -577,6 +577,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     two().keeps({ messages: 1 }).reader(100, 'gap', 'y').by('pattern'),
   ],
   [
+    'a group gets a gap after an outage in which no node can have stored an entry',
+    'work-is-kept',
+    one().away(2, 7_200, 'a').reader(NEVER, 'x', 'gap').by('group').lastAt(7_200),
+    bound().away(2, 7_200, 'a').reader(NEVER, 'x', 'gap').by('group').lastAt(7_200),
+  ],
+  [
     'a full node drops the work of a group that has asked to refuse instead',
     'work-is-kept',
     backlog(900_000, 'gap').reads({ refuses: true }),
