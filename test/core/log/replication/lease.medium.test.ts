@@ -137,6 +137,19 @@ test('a claim that a cut-off owner could not commit loses against the one that i
   t.is(cluster.state()['lock'], 'bob');
 });
 
+test('an uncommitted claim still loses if its owner has replaced the value afterwards', (t) => {
+  const { cluster, owner, other } = withOwner();
+  const claim = (user: string, node: TestNode) =>
+    codeOf(cluster.set('lock', user, { ifAbsent: true, user, explicitId: 'claim' }, node));
+  cluster.isolate(owner);
+  cluster.publish(owner, 'room', 'ann', 'claim', undefined, { key: 'lock', ifAbsent: true, user: 'ann' });
+  cluster.publish(owner, 'room', 'replaced', 'other', undefined, { key: 'lock' });
+  cluster.run(10_000);
+  t.is(claim('bob', other), 'ok');
+  cluster.rejoin();
+  t.deepEqual([claim('ann', owner), claim('bob', owner)], ['exists', 'ok']);
+});
+
 test('an uncommitted claim still loses if the winner turns out to have the id of an earlier message', (t) => {
   const { cluster, owner, other } = withOwner();
   cluster.isolate(owner);

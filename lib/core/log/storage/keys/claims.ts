@@ -19,6 +19,9 @@ export function isBeatenClaim(entries: Entries, keys: KeyStore, channel: Channel
   for (const other of entries.between(channel, stamp, Number.POSITIVE_INFINITY)) {
     const next = entries.at(other);
     if (next.tagged?.key !== tagged!.key || next.isDuplicate || next.version <= version) continue;
+    // the claim's own owner may have gone on to replace the value, which has not freed the key
+    const isReplacement = next.isOfLog(log.id) && !next.tagged!.ifAbsent && !next.tagged!.hidden && !next.isNull;
+    if (isReplacement) continue;
     // if the key's next entry is a claim too, its owner saw no value, and so did not know this one
     return next.tagged!.ifAbsent === true && !next.isOfLog(log.id);
   }
