@@ -16,6 +16,7 @@
  * - The node has left its cluster, so its history may be outdated. It waits for the members that stayed, or for `--bootstrap`.
  * - A member that was stopped together with it is not back. It waits for at most `LEAVING_WAIT_MS`, unless it has `--bootstrap`.
  */
+import type { NodeId } from '../../../wire/ids.js';
 import type { MemberRecord } from '../../../wire/peer/membership.js';
 import type { Gossip } from './gossip.js';
 import { expectedMembers, expectsNoOthers, leavingMembers, type SavedMembership } from './memory.js';
@@ -59,6 +60,8 @@ export class Founding {
   /** The number of live members, including this node, and when it last changed. */
   #liveCount = 1;
   #countChangedAt = 0;
+  /** The members that this node has seen while no cluster existed. */
+  readonly #founders = new Set<NodeId>();
 
   constructor(options: MembershipOptions, parts: FoundingParts) {
     this.#parts = parts;
@@ -95,6 +98,7 @@ export class Founding {
    */
   mayFinishJoining(agreedAt: number | undefined, now: number): boolean {
     if (agreedAt !== undefined && this.#clusterExists) return true;
+    if (!this.#clusterExists) for (const { record } of this.#parts.view.entries) this.#founders.add(record.id);
     const size = this.#parts.view.liveCount;
     if (size !== this.#liveCount) this.#countChangedAt = now;
     this.#liveCount = size;
@@ -112,10 +116,12 @@ export class Founding {
 
   /**
    * Called when this node becomes alive. If it starts a new cluster, saved members that have not come back are added as failed,
-   * so that they stay in the table.
+   * so that they stay in the table. It does so too if new nodes have started that cluster a moment earlier, because they know of no such members.
    */
   restoreFormerMembers(now: number): void {
-    if (this.#saved.hasLeft || this.#clusterExists) return;
+    const isNewFounder = (id: NodeId): boolean =>
+      this.#founders.has(id) && this.#saved.members.every((saved) => saved.id !== id);
+    if (this.#saved.hasLeft || !this.#joinedPeers.every(({ record }) => isNewFounder(record.id))) return;
     const { view, self, gossip } = this.#parts;
     for (const record of this.#saved.members) {
       if (view.get(record.id) || !this.#parts.isAuthentic(record)) continue;
@@ -161,9 +167,13 @@ export class Founding {
     return [...this.#seeds.values()].filter((other) => other === state).length;
   }
 
-  /** Whether another live member has finished joining. */
   get #clusterExists(): boolean {
+    return this.#joinedPeers.length > 0;
+  }
+
+  /** The other live members that have finished joining. */
+  get #joinedPeers(): MemberEntry[] {
     const { view, self } = this.#parts;
-    return view.entries.some((entry) => entry !== self && entry.live && entry.record.state !== 'joining');
+    return view.entries.filter((entry) => entry !== self && entry.live && entry.record.state !== 'joining');
   }
 }
