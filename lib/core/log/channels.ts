@@ -205,6 +205,7 @@ export class Channels {
    */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
     this.#formerSlots.finishDiscarding();
+    this.#formerSlots.forgetClosedStamps();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     this.store.stamps.onTable(table, this.copies.self.id);

@@ -33,7 +33,21 @@ export class FormerSlots {
   sweep(now: number): void {
     if (now < this.#nextCheckAt || !this.#copies.hasOtherMembers) return;
     this.#nextCheckAt = now + this.#store.options.formerHolderMs / CHECKS_PER_PERIOD;
+    this.forgetClosedStamps();
     this.#checkAll();
+  }
+
+  /**
+   * In a partition, this node may close stamps of a slot without having its entries. If it is no holder afterwards, it
+   * only gets them in some later failure, and must not take them for late then: readers have had a gap for the partition.
+   * Call it before the table changes.
+   */
+  forgetClosedStamps(): void {
+    const { closed, faults } = this.#store;
+    const { isMember, self } = this.#copies;
+    if (!isMember) return;
+    for (const slot of closed.slotsClosedBy(faults.stampOf({ kind: 'missed' })))
+      if (!this.#copies.isHolder(self.id, slot)) closed.forget(slot);
   }
 
   /**

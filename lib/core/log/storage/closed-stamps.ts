@@ -86,6 +86,12 @@ export class ClosedStamps {
     this.#assumed = 0;
   }
 
+  /** The slots for which this node has closed a stamp, but none after this one. */
+  *slotsClosedBy(stamp: number): Generator<Slot> {
+    if (this.#earlier === null || stamp === 0) return;
+    for (let slot = 0; slot < this.#slotCount; slot++) if (this.of(slot) > 0 && this.of(slot) <= stamp) yield slot;
+  }
+
   /** This node has given the slot up, so entries that it receives again do not count as late. */
   forget(slot: Slot): void {
     this.#latest?.owned.delete(slot);
