@@ -157,7 +157,7 @@ export class TestCluster {
           cluster: 'test',
           id: idOfNumber(index),
           key,
-          generation: Math.ceil(this.now),
+          generation: Math.max(this.wallNow, (this.nodes[index]?.core.generation ?? 0) + 1),
           url,
           weight: options.weight ?? 1,
           zone: options.zone ?? '',

@@ -20,6 +20,7 @@ import type { RequestParts } from '../patterns/requests.js';
 import { GROUP_PREFIX } from './names.js';
 import type { Recheck } from './saved-ledger.js';
 import { RECHECK_PREFIX, type StorageParts } from './storage.js';
+import { UnnotedAbsence } from './unnoted-absence.js';
 
 const TOGETHER = TOGETHER_MS * STAMPS_PER_MS;
 const CHECK_MS = 250;
@@ -31,7 +32,7 @@ const WAIT_MS = { min: 500, max: 10_000 } as const;
 const LOGS_PER_REQUEST = 1_000;
 const RETRY_MS = 1_000;
 
-interface RecheckParts extends StorageParts, Pick<RequestParts, 'placement'> {
+interface RecheckParts extends StorageParts, Pick<RequestParts, 'membership' | 'placement'> {
   readonly notes: SharedNotes;
   readonly publishRouter: PublishRouter;
 }
@@ -54,6 +55,8 @@ interface Return {
   readonly before: Snapshot;
   /** Readers have continued without this node since this stamp, or since a later one. */
   readonly awaySince: number;
+  /** This process has owned slots on its side, so it may have begun logs there after the snapshot. */
+  hasServed: boolean;
   ownerSince: number | null;
 }
 
@@ -71,7 +74,8 @@ export class RecheckRequests {
   };
   #newer = this.#older;
   #nextSnapshotAt = 0;
-  /** This node's `passed` note, as far as it has been handled. */
+  readonly #unnoted: UnnotedAbsence;
+  /** This node's `passed` note, or the one that stands in for it, as far as it has been handled. */
   #passedAt = 0;
   #return: Return | null = null;
   /** The requests that are not stored yet, plus one for each return whose requests are still being prepared. */
@@ -80,6 +84,7 @@ export class RecheckRequests {
   constructor(parts: RecheckParts) {
     this.#parts = parts;
     this.#store = parts.channels.store;
+    this.#unnoted = new UnnotedAbsence(parts);
     parts.timers.every(
       CHECK_MS,
       (now) => this.#check(now),
@@ -92,14 +97,14 @@ export class RecheckRequests {
     const { notes, self } = this.#parts;
     const stampOf = (kind: 'passed' | 'back' | 'closed' | 'returned' | 'requested'): number =>
       notes.stampOf({ kind, node: self });
-    this.#passedAt = stampOf('passed');
+    this.#passedAt = Math.max(stampOf('passed'), stampOf('returned'));
     this.#newer = this.#takeSnapshot(Math.max(stampOf('closed'), this.#store.closed.highestStored));
     this.#older = this.#newer;
-    const isInterrupted = this.#passedAt > stampOf('back') || stampOf('returned') > stampOf('requested');
+    const isInterrupted = stampOf('passed') > stampOf('back') || stampOf('returned') > stampOf('requested');
     if (!isInterrupted || !this.#store.holds.hasGroups) return;
     // the journal may already have the other side's holds, so they are left out, and the whole absence is rechecked
     const before = { ...this.#newer, holds: new Map(), closed: Math.max(0, this.#passedAt - TOGETHER) };
-    this.#return = { before, awaySince: this.#passedAt, ownerSince: null };
+    this.#return = { before, awaySince: this.#passedAt, hasServed: false, ownerSince: null };
   }
 
   #takeSnapshot(stamp: number): Snapshot {
@@ -123,15 +128,32 @@ export class RecheckRequests {
   #check(now: number): void {
     const { notes, self } = this.#parts;
     const passedAt = notes.stampOf({ kind: 'passed', node: self });
+    const unnotedAt = this.#unnoted.check();
     // a note that has expired here may come back from a peer's journal
     const handledUpTo = Math.max(this.#passedAt, notes.stampOf({ kind: 'requested', node: self }));
-    if (passedAt > handledUpTo && this.#store.holds.hasGroups)
-      this.#return ??= { before: this.#older, awaySince: Math.min(passedAt, this.#older.stamp), ownerSince: null };
+    const { hasGroups } = this.#store.holds;
+    if (hasGroups && passedAt > handledUpTo) this.#onPassed(passedAt);
+    else if (hasGroups && unnotedAt > handledUpTo && this.#return === null) {
+      this.#onPassed(unnotedAt).hasServed = true;
+      notes.raise({ kind: 'returned', node: self }, unnotedAt);
+    }
     this.#passedAt = Math.max(this.#passedAt, passedAt);
-    if (this.#return !== null) return this.#requestIfDue(this.#return, now);
+    if (this.#return !== null) this.#requestIfDue(this.#return, now);
     if (now < this.#nextSnapshotAt) return;
     this.#nextSnapshotAt = now + SNAPSHOT_MS;
     [this.#older, this.#newer] = [this.#newer, this.#takeSnapshot(this.#store.stampAt(now))];
+  }
+
+  #onPassed(passedAt: number): Return {
+    const before = this.#older;
+    const awaySince = Math.min(passedAt, before.stamp);
+    this.#passedAt = passedAt;
+    this.#return ??= { before, awaySince, hasServed: before.wasOwner, ownerSince: null };
+    const { ownerSince } = this.#return;
+    // the node was cut off again before it had made its requests, which then cover both absences
+    if (ownerSince !== null && passedAt > this.#store.stampAt(ownerSince))
+      Object.assign(this.#return, { hasServed: true, ownerSince: null });
+    return this.#return;
   }
 
   #requestIfDue(back: Return, now: number): void {
@@ -173,7 +195,7 @@ export class RecheckRequests {
     const closed = this.#closedWithOtherSide(back.before);
     const byGroup = new Map<string, Map<SlotLog, number>>();
     for (const slot of [...this.#store.slots]) {
-      const hadWitness = this.#hadWitness(slot.number, back);
+      const hadWitness = this.#hadWitness(slot.number, back, closed);
       const logs = slot.logs.filter((log) => this.#isBroughtAlong(log, back));
       for (const channel of logs.length === 0 ? [] : slot.activeChannels)
         for (const { hold } of this.#store.holds.of(channel)) {
@@ -210,17 +232,22 @@ export class RecheckRequests {
     return closed < noticedAt ? closed : Math.max(0, noticedAt - TOGETHER);
   }
 
-  /** Whether a holder of the slot has stayed with the readers. It then had all that this node had committed. */
-  #hadWitness(slot: Slot, { awaySince }: Return): boolean {
-    const { notes, placement } = this.#parts;
+  /**
+   * Whether a holder of the slot has stayed with the readers. It then had all that this node had committed, unless it has
+   * only started after the stamp `closed`.
+   */
+  #hadWitness(slot: Slot, { awaySince }: Return, closed: number): boolean {
+    const { membership, notes, placement } = this.#parts;
     const holders = placement.table.holdersOf(slot);
     const before = Math.max(0, awaySince - TOGETHER);
-    return holders.some((node) => notes.stampOf({ kind: 'passed', node }) <= before);
+    const wasRunning = (node: NodeId): boolean =>
+      (membership.get(node)?.record.generation ?? Number.POSITIVE_INFINITY) * STAMPS_PER_MS <= closed;
+    return holders.some((node) => wasRunning(node) && notes.stampOf({ kind: 'passed', node }) <= before);
   }
 
   /** The logs of the other side and those begun after a rejoin are left out, or their finished jobs would be repeated. */
-  #isBroughtAlong({ addedAt, isOwn, slot, writer }: SlotLog, { before }: Return): boolean {
-    if (addedAt > before.takenAt) return isOwn && before.wasOwner;
+  #isBroughtAlong({ addedAt, isOwn, slot, writer }: SlotLog, { before, hasServed }: Return): boolean {
+    if (addedAt > before.takenAt) return isOwn && hasServed;
     return slot.isServed || writer?.node === this.#parts.self;
   }
 

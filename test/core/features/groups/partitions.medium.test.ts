@@ -176,6 +176,80 @@ test('a node that has served alone asks for a recheck although the only peer tha
   t.true(recheckOf(cluster, 'job:0') <= lastStamp);
 });
 
+test('a node that has joined the far side asks for a recheck, although the near side has never missed it', (t) => {
+  const { cluster, near, far, workOff } = withSides();
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  const joiner = cluster.start({ seeds: [far[0]!.index], channels: cluster.channels, slots: 16 });
+  cluster.isolate(...far, joiner);
+  cluster.dropsFramesSilently = false;
+  cluster.run(5_000);
+  const channel = CHANNELS.find((name) => joiner.core.channels.isReadable(name))!;
+  t.true(cluster.send('far', { channel }, joiner).ok);
+  const { lastStamp } = joiner.core.channels.store.channel(channel)!;
+  t.deepEqual(workOff(), []);
+
+  cluster.rejoin();
+  t.true(recheckOf(cluster, channel) <= lastStamp);
+  t.deepEqual(workOffAt(cluster, near), ['far']);
+});
+
+test('a node that is cut off just after its restart asks for a recheck of what it has stored since', (t) => {
+  const { cluster, far, channel, send, workOff } = withSides();
+  cluster.kill(far[0]!);
+  cluster.run(10_000);
+  workOff();
+  const owner = cluster.restart(far[0]!);
+  cluster.runUntil(() => cluster.agreed(5), 60_000);
+  cluster.run(1_000);
+  cluster.isolate(owner, ...far.slice(1));
+  t.true(send('far', owner).ok);
+  const { lastStamp } = owner.core.channels.store.channel(channel)!;
+  cluster.run(4_000);
+  t.deepEqual(workOff(), []);
+
+  cluster.rejoin();
+  t.true(recheckOf(cluster, channel) <= lastStamp);
+  t.deepEqual(workOff(), ['far']);
+});
+
+test('nodes that were down ask for a recheck of their waiting jobs, although new nodes have become holders', (t) => {
+  const { cluster, near, far, channel, send, workOff } = withSides();
+  send('waiting', near);
+  const { lastStamp } = far[0]!.core.channels.store.channel(channel)!;
+  cluster.run(2_000);
+  cluster.read('job:*', 'now', near);
+  for (const node of far) cluster.kill(node);
+  cluster.run(10_000);
+  for (let i = 0; i < 3; i++) cluster.start({ seeds: [near.index], channels: cluster.channels, slots: 16, weight: 8 });
+  cluster.run(10_000);
+  t.deepEqual(workOff(), []);
+
+  restartAll(cluster, far);
+  t.true(holdersOf(cluster, channel).some(({ index }) => index >= 5));
+  t.true(recheckOf(cluster, channel) <= lastStamp);
+  t.true(workOff().includes('waiting'));
+});
+
+test('a crash after a partition repeats no job from before it', (t) => {
+  const cluster = new PatternCluster(5);
+  cluster.putGroup('job:*', LEASE_MS);
+  const holders = holdersOf(cluster, 'job:0');
+  const far = cluster.live.filter((node) => !holders.includes(node));
+  cluster.send('finished', { channel: 'job:0' });
+  t.deepEqual(workOffAt(cluster, holders[0]!), ['finished']);
+  cluster.run(2_000);
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  for (const node of [far[0]!, holders[0]!]) cluster.read('job:*', 'now', node);
+  cluster.rejoin();
+  workOffAt(cluster, holders[0]!);
+
+  cluster.kill(holders[1]!);
+  cluster.run(10_000);
+  t.deepEqual(workOffAt(cluster, holders[0]!), []);
+});
+
 test('a group gets the waiting jobs of nodes that were down, and repeats none that it has finished meanwhile', (t) => {
   const { cluster, near, far, send, workOff } = withSides();
   send('waiting', near);
