@@ -207,6 +207,7 @@ export class Channels {
     this.#formerSlots.finishDiscarding();
     this.#formerSlots.forgetClosedStamps();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
+    const otherSide = this.health.mayBeSplit && this.health.mayLackEntries ? this.health.awaitedMembers : [];
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     this.store.stamps.onTable(table, this.copies.self.id);
     this.#updateLonePeriod(now);
@@ -217,7 +218,8 @@ export class Channels {
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
-    if (this.#strangers.update() && this.lease.isHeld) this.#takeover.pauseAndAskAgain(now);
+    const endsPartition = !this.health.mayBeSplit && otherSide.some((id) => this.copies.isLive(id));
+    if ((this.#strangers.update() || endsPartition) && this.lease.isHeld) this.#takeover.pauseAndAskAgain(now);
     this.#commitReplay.onTable(table, live, now);
     this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
     this.#receiver.answerWaitingAsks(() => true, now);

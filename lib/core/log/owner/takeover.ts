@@ -171,8 +171,9 @@ export class Takeover {
   }
 
   /**
-   * Call it when this node regains its lease or meets a stranger (strangers.ts), because another node may have owned its
-   * slots meanwhile. Publishes and reads pause for one round, so that this node recognises what the other owner has stored.
+   * Call it when this node regains its lease, or meets a stranger (strangers.ts) or the other side of a partition, because
+   * another node may have owned its slots meanwhile. Publishes and reads pause for one round, so that this node recognises
+   * what the other owner has stored.
    */
   pauseAndAskAgain(now: number): void {
     const slots = this.#copies.servedSlots();

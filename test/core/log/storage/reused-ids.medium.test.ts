@@ -2,6 +2,7 @@
 import test from 'ava';
 import type { NewMessage } from '../../../../lib/wire/entry/entry.js';
 import { TestCluster, type TestNode } from '../../cluster.js';
+import { KeyedCluster } from '../keyed-cluster.js';
 
 const ID_TTL_MS = 2_000;
 const LIMITS = {
@@ -213,4 +214,22 @@ test('a suspended node frees the ids of long expired messages in more channels t
   t.is(node.core.channels.store.sizes.entries, 0);
   publishToAll();
   t.is(node.core.channels.store.sizes.entries, 1_500);
+});
+
+test('a key with an id that the other side has freed is stored, although the clearing is still on its way', (t) => {
+  const cluster = new KeyedCluster(4, { history: { messages: 10_000, bytes: 1 << 26, ageMs: 3_600_000 } });
+  const owner = cluster.ownerOf('room');
+  const far = cluster.live.filter((node) => node !== owner).slice(0, 2);
+  cluster.set('key', 'first', { explicitId: 'id' });
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  for (let i = 0; i < 100; i++) cluster.send('x'.repeat(60_000), {}, far[0]);
+  cluster.publish(far[0]!, 'room', null, undefined, 'deletion');
+  cluster.run(100);
+  cluster.dropsFramesSilently = false;
+  cluster.heal();
+  cluster.runUntil(() => !owner.core.channels.health.mayBeSplitting, 60_000);
+  t.true(cluster.set('key', 'second', { explicitId: 'id' }, owner).ok);
+  cluster.run(2_000);
+  t.deepEqual(cluster.state(), { key: 'second' });
 });
