@@ -7,7 +7,7 @@ import type { MembershipView } from './view.js';
 /** At most this many links are tried to find enough peers that are not suspected. */
 const TRIES_MAX = 32;
 
-/** Returns up to `count` nodes: linked ones if there are at least `count` links, otherwise any members. */
+/** Returns up to `count` nodes. If there are fewer links than that, it takes all of them, and then any members. */
 export function gossipTargets(
   view: MembershipView,
   links: LinkedPeers,
@@ -21,7 +21,7 @@ export function gossipTargets(
   // several tries for each target, because a random member may be this node, dead, or already chosen
   const tries = Math.max(3 * count, linked ? Math.min(linked.peers.length, TRIES_MAX) : 0);
   for (let i = 0; i < tries && targets.length < count; i++) {
-    const id = linked ? linked.next(random) : view.entries[random.below(view.entries.length)]?.id;
+    const id = linked ? linked.next(random) : (links.peers[i] ?? view.entries[random.below(view.entries.length)]?.id);
     if (id === undefined || id === self) continue;
     // a linked node that is not a member yet gets news too
     const entry = view.get(id);
