@@ -132,7 +132,9 @@ export class Compaction {
   check(now: number): void {
     const mayHoldDeleted = this.#hasUnreadRecords || this.#store.deletions.staleMarks > this.#staleMarks;
     const hasDeleted = mayHoldDeleted && now - this.#replacedAt >= DELETED_KEPT_MS;
-    if (hasDeleted || (!this.#isReplacing && this.#takeShrinkIfDue(now))) this.#replaceAll(now);
+    // a start reads the earlier hold first, and would trim the entries that the later one needs
+    const hasOutdatedHold = this.#store.holds.takeHasReclaimed();
+    if (hasDeleted || hasOutdatedHold || (!this.#isReplacing && this.#takeShrinkIfDue(now))) this.#replaceAll(now);
     this.#nextStep.setAtLatest(now);
   }
 

@@ -105,6 +105,32 @@ for (const fault of ['cut off', 'killed'])
     t.deepEqual(workOff(), jobs);
   });
 
+test('rechecked jobs beyond the retention outlast a restart of all nodes minutes later', (t) => {
+  const { cluster, near, far, send, workOff } = withSides({
+    history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 },
+  });
+  const jobs = ['first', 'second', 'third'];
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  for (const job of jobs) send(job, far[0]!);
+  cluster.run(1_000);
+  send('near', near);
+  t.deepEqual(workOff(), ['near']);
+  cluster.run(1_000);
+  cluster.dropsFramesSilently = false;
+  cluster.heal();
+  cluster.runUntil(() => cluster.agreed(5), 60_000);
+  send('near', near);
+  cluster.run(2_000);
+  cluster.ack(cluster.next(100, 0, near), { done: [] }, near);
+  cluster.run(120_000);
+
+  for (const node of cluster.live) cluster.kill(node);
+  restartAll(cluster, [...cluster.nodes]);
+  const done = workOffAt(cluster, cluster.live[0]!).filter((job) => job !== 'near');
+  t.deepEqual([...new Set(done)], jobs);
+});
+
 test('a group keeps an open job that turns out to be a duplicate of one from the other side', (t) => {
   const cluster = new PatternCluster(4);
   cluster.putGroup('job:*', LEASE_MS);

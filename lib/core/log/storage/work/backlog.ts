@@ -83,6 +83,12 @@ export class GroupBacklog {
     this.#hold = hold;
   }
 
+  /** Whether this newer hold needs entries that only a `Delay` has kept so far, as after a recheck. */
+  reclaimsDelayed({ from, earlier }: Hold): boolean {
+    if (this.#delays.length === 0) return false;
+    return from < this.#hold.from || earlier.some((one) => one.from < this.from(one.slot));
+  }
+
   get isKept(): boolean {
     return this.#hold.mode !== 'abandoned';
   }

@@ -35,6 +35,7 @@ export class Holds {
   #areIncomplete = false;
   #onAdded: ((backlog: GroupBacklog) => void) | null = null;
   #newlyHeldFrom = Number.POSITIVE_INFINITY;
+  #hasReclaimed = false;
 
   constructor(slotOf: (channel: string) => Slot) {
     this.#slotOf = slotOf;
@@ -94,6 +95,7 @@ export class Holds {
     if (hold.mode === 'deleted') return;
     const backlog = this.#backlogs.get(hold.group) ?? this.#addBacklog(hold);
     const heldFromBefore = isNew ? Number.POSITIVE_INFINITY : backlog.oldestStamp;
+    this.#hasReclaimed ||= backlog.reclaimsDelayed(hold);
     backlog.setHold(hold);
     if (backlog.oldestStamp < heldFromBefore) this.#newlyHeldFrom = Math.min(this.#newlyHeldFrom, backlog.oldestStamp);
   }
@@ -122,6 +124,13 @@ export class Holds {
     const stamp = this.#newlyHeldFrom;
     this.#newlyHeldFrom = Number.POSITIVE_INFINITY;
     return stamp;
+  }
+
+  /** Whether a hold has gone back to entries that an earlier one had released, since the last call. */
+  takeHasReclaimed(): boolean {
+    const hasReclaimed = this.#hasReclaimed;
+    this.#hasReclaimed = false;
+    return hasReclaimed;
   }
 
   /** The backlogs of the groups that read the channel. */
