@@ -107,9 +107,11 @@ export class GapRules {
         'gap-for-deletion': () => recent.some(({ kind }) => kind === 'clear' || kind === 'delete'),
       };
     const missed = this.#mayHaveMissed(channel, reading, gap, recent);
+    // docs/design/faults.md: a nearly full node does not wait that long, and cannot tell whether a late entry was a new job
+    const lateMs = this.#facts.mayEvict ? 0 : LATE_WORK_MS;
     // an owner that is cut off also stores entries of its own, such as the removal of a bound key
     const mayBeLate = (write: Write): boolean =>
-      timeline.hasOutageOf(LATE_WORK_MS, write.calledAt, write.returnedAt) ||
+      timeline.hasOutageOf(lateMs, write.calledAt, write.returnedAt) ||
       (channel.mayBeRewritten(write, gap.at) &&
         timeline.hasOutageOf(LATE_WORK_MS, Math.max(since, write.calledAt), gap.at));
     const isKeptForGroup = (write: Write): boolean =>

@@ -218,6 +218,16 @@ const resumedAndServedAt = (at: number) =>
     .gets({ at: at * 1_000 });
 const backlog = (bytes: number, got: string) =>
   story().write(1, 'publish', 'x', { bytes }).reader(100, got).by('group');
+/** The group gets both jobs and then a gap, while another channel takes this much memory. */
+const retriedInOutage = (bytes: number) =>
+  story()
+    .keeps({ messages: 1 })
+    .write(1, 'publish', 'x', { returnedAt: 3_000 })
+    .write(4, 'publish', 'y')
+    .write(5, 'publish', 'other', { channel: 'other', bytes })
+    .away(1, 8, 'a')
+    .reader(100, 'x', 'y', 'gap')
+    .by('group');
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
@@ -581,6 +591,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'work-is-kept',
     one().away(2, 7_200, 'a').reader(NEVER, 'x', 'gap').by('group').lastAt(7_200),
     bound().away(2, 7_200, 'a').reader(NEVER, 'x', 'gap').by('group').lastAt(7_200),
+  ],
+  [
+    'a short outage gives a group a gap although the nodes have room',
+    'work-is-kept',
+    retriedInOutage(10),
+    retriedInOutage(900_000),
   ],
   [
     'a full node drops the work of a group that has asked to refuse instead',
