@@ -122,7 +122,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'a journal with deleted text is not compacted',
-    edit: inLog('journal/compaction', 'if (hasDeleted || (', 'if (('),
+    edit: inLog('journal/compaction', 'if (hasDeleted || ', 'if ('),
     seeds: [11, 12],
   },
   {
