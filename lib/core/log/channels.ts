@@ -240,6 +240,7 @@ export class Channels {
 
   onSameTable(id: NodeId, now: number): void {
     if (this.#receiver.hasWaitingAsks) this.#receiver.answerWaitingAsks((peer) => peer.id === id, now);
+    this.#takeover.onSameTable(id, now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */

@@ -5,7 +5,7 @@
  * (`awaitsEntries`), because a silent peer may act as the owner until its lease (lease.ts) ends.
  */
 
-import type { Slot } from '../../../wire/ids.js';
+import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { assert } from '../../runtime/errors.js';
 import { COST } from '../../runtime/slices.js';
@@ -23,6 +23,8 @@ interface Round {
   readonly request: number;
   readonly slots: readonly Slot[];
   readonly waitingFor: Set<Peer>;
+  /** The peers that `onSameTable` has asked again. */
+  readonly askedTwice: Set<Peer>;
   readonly beganAt: number;
   readonly timeout: Timer;
 }
@@ -53,6 +55,8 @@ const SLOTS_PER_URGENT_ROUND = 1_024;
 /** After a round, this node rests for this many times as long as the round took. */
 const REST_FACTOR = 2;
 const ROUND_INTERVAL_MS_MAX = 40;
+/** A peer that has got a request normally answers within this time. */
+const ASK_AGAIN_MS = 100;
 /** The time within which all gained slots are asked about. */
 const ALL_ROUNDS_MS = { afterJoinOrDrain: 1_500, afterFailure: 120 } as const;
 
@@ -185,7 +189,8 @@ export class Takeover {
   #beginRound(slots: readonly Slot[], now: number): Round {
     const waitingFor = new Set(this.#copies.livePeers());
     const timeout = this.#ports.timers.after(this.#store.options.takeoverTimeoutMs, (at) => this.#endRound(round, at));
-    const round: Round = { request: this.#copies.nextRequest(), slots, waitingFor, beganAt: now, timeout };
+    const request = this.#copies.nextRequest();
+    const round: Round = { request, slots, waitingFor, askedTwice: new Set(), beganAt: now, timeout };
     this.#rounds.set(round.request, round);
     for (const peer of waitingFor) if (peer.isUp) this.#askPeer(round, peer);
     this.#endIfAnswered(round, now);
@@ -263,6 +268,18 @@ export class Takeover {
     for (const round of this.#rounds.values()) if (round.waitingFor.has(peer)) this.#askPeer(round, peer);
     for (const [request, round] of this.#timedOutRounds)
       if (round.waitingFor.has(peer)) this.#askAgain(request, round, peer);
+  }
+
+  /** After a partition, the peer may have ignored a request because it did not know this node yet. Now it does. */
+  onSameTable(id: NodeId, now: number): void {
+    if (!this.#owner.isPaused) return;
+    for (const round of this.#rounds.values()) {
+      if (now < round.beganAt + ASK_AGAIN_MS) continue;
+      const peer = [...round.waitingFor].find((awaited) => awaited.id === id);
+      if (peer === undefined || round.askedTwice.has(peer)) continue;
+      round.askedTwice.add(peer);
+      this.#askPeer(round, peer);
+    }
   }
 
   #askAgain(request: number, { leasedSlots, slotsWithoutLogs }: TimedOutRound, peer: Peer): void {
