@@ -297,8 +297,11 @@ export class PatternStream {
       if (at <= upTo && this.#rollbacks.delete(from)) items.push(gapItem(at, RANKS.rollback, ALL_CHANNELS, 'lost'));
     items.sort(compareItems);
     // several nodes may report the same gap, or the same late entry
-    const isDuplicate = (item: PatternItem, i: number): boolean =>
-      i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
+    const isDuplicate = (item: PatternItem, index: number): boolean => {
+      for (let i = index - 1; i >= 0 && compareItems(item, items[i]!) === 0; i--)
+        if (entryOf(item)?.id === entryOf(items[i]!)?.id) return true;
+      return false;
+    };
     const merged = items.filter((item, i) => !isDuplicate(item, i));
     window.append(this.#lastGapStamp < after ? merged : merged.map((item) => this.#positionAt(item)), upTo);
   }

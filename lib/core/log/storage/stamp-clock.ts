@@ -6,6 +6,7 @@
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
+import { hashText } from '../../cluster/membership/hash.js';
 import type { Table } from '../../cluster/table/table.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { ClosedStamps } from './closed-stamps.js';
@@ -20,6 +21,7 @@ const SLOW_RATE = 1 / 8;
 type StampBound = SlotState | ClosedStamps;
 
 const timeOf = (stamp: number): number => Math.floor(stamp / STAMPS_PER_MS);
+const fractionOf = (id: NodeId): number => (hashText(id, 0) >>> 0) / 2 ** 32;
 
 export class StampClock {
   readonly #closed: ClosedStamps;
@@ -28,6 +30,9 @@ export class StampClock {
   readonly #origins = new Map<StampBound, number>();
   /** Where this node's stamps begin within a millisecond. */
   #offset = 0;
+  #failed: readonly NodeId[] = [];
+  /** A failed member has left the table, and may still be writing behind a partition. */
+  #hasForgotten = false;
   /** This node's index among the members, and their number. */
   #turn = { index: 0, count: 1 };
 
@@ -36,10 +41,17 @@ export class StampClock {
     this.#ports = ports;
   }
 
-  /** A failed member may still be writing, and may have noticed nothing. The offset 0 is left to such members. */
+  /**
+   * A failed member may still be writing, and may have noticed nothing. The first share of a millisecond is left to such
+   * members. Sides that have forgotten each other both use that share, each node at an offset that follows from its id.
+   */
   onTable({ members }: Table, self: NodeId): void {
+    const ids = new Set(members.map(({ id }) => id));
+    this.#hasForgotten ||= this.#failed.some((id) => !ids.has(id));
+    this.#failed = members.flatMap(({ id, live }) => (live ? [] : id));
     const index = members.findIndex(({ id }) => id === self);
-    const share = members.every(({ live }) => live) ? 0 : 1 + index;
+    const ownPart = this.#hasForgotten ? fractionOf(self) / 2 : 0;
+    const share = this.#failed.length === 0 ? ownPart : 1 + index;
     this.#offset = Math.floor((share * STAMPS_PER_MS) / (members.length + 1));
     if (index >= 0) this.#turn = { index, count: members.length };
   }

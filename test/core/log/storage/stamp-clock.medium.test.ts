@@ -19,15 +19,22 @@ function setClocksBack(cluster: PatternCluster, ms: number): void {
   cluster.rejoin();
 }
 
-test('a pattern resumes between messages that two sides have stored in the same millisecond', (t) => {
-  const cluster = new PatternCluster(4);
-  for (const [i, owner] of split(cluster).entries()) cluster.publish(owner, 'room', i);
-  cluster.run(500);
-  cluster.rejoin();
-  const { items } = cluster.readAll('*', 'start');
-  t.deepEqual(shown(items).sort(), [0, 1]);
-  t.deepEqual(shown(cluster.readAll('*', formatPlace(items[0]!)).items), shown(items.slice(1)));
-});
+for (const [sides, apartMs, members] of [
+  ['two sides', 0, 4],
+  ['two sides that have forgotten each other', 1_000_000, 2],
+] as const)
+  test(`a pattern resumes between messages of the same millisecond from ${sides}`, (t) => {
+    const cluster = new PatternCluster(4);
+    const owners = split(cluster);
+    cluster.run(apartMs);
+    t.is(owners[0].core.placement.table.members.length, members);
+    for (const [i, owner] of owners.entries()) cluster.publish(owner, 'room', i);
+    cluster.run(500);
+    cluster.rejoin();
+    const { items } = cluster.readAll('*', 'start');
+    t.deepEqual(shown(items).sort(), [0, 1]);
+    t.deepEqual(shown(cluster.readAll('*', formatPlace(items[0]!)).items), shown(items.slice(1)));
+  });
 
 for (const hasPattern of [false, true])
   test(`the later value wins after the clocks have gone back, ${hasPattern ? 'with' : 'without'} a pattern`, (t) => {
