@@ -132,7 +132,7 @@ export class Compaction {
   check(now: number): void {
     const mayHoldDeleted = this.#hasUnreadRecords || this.#store.deletions.staleMarks > this.#staleMarks;
     const hasDeleted = mayHoldDeleted && now - this.#replacedAt >= DELETED_KEPT_MS;
-    // a start reads the earlier hold first, and would trim the entries that the later one needs
+    // a start would trim the entries before it reads the hold that needs them
     const hasOutdatedHold = this.#store.holds.takeHasReclaimed();
     if (hasDeleted || hasOutdatedHold || (!this.#isReplacing && this.#takeShrinkIfDue(now))) this.#replaceAll(now);
     this.#nextStep.setAtLatest(now);

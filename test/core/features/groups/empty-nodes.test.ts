@@ -14,6 +14,7 @@ function duringRestore(history = { messages: 0, bytes: 1e6, ageMs: HOUR_MS }) {
   cluster.putGroup('order:*');
   const backup = importOf(old.flatMap((node) => cluster.backupOf(node)));
   for (const node of old) cluster.kill(node);
+  cluster.hasDisks = true;
   const options = { channels: cluster.channels, slots: 16, seeds: [0, 1, 2] };
   const startEmpty = ({ url }: TestNode): TestNode => cluster.start({ ...options, url });
   for (const node of old.slice(1)) startEmpty(node);
@@ -52,6 +53,16 @@ for (const [limit, history] of Object.entries({
       JOBS,
     );
   });
+
+test('a node keeps the jobs through a restart, although its journal had them before their hold', (t) => {
+  const { cluster, startThird, send } = duringRestore({ messages: 1, bytes: 1e6, ageMs: HOUR_MS });
+  send('order:1');
+  startThird('the backup');
+  cluster.run(2_000);
+  const node = cluster.live[0]!;
+  cluster.kill(node);
+  t.is(cluster.restart(node).core.channels.store.channel('order:1')!.length, JOBS.length);
+});
 
 for (const from of ['the backup', 'nothing'] as const)
   test(`a channel without a group is trimmed once the last seed has started from ${from}`, (t) => {

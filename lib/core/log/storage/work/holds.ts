@@ -95,7 +95,7 @@ export class Holds {
     if (hold.mode === 'deleted') return;
     const backlog = this.#backlogs.get(hold.group) ?? this.#addBacklog(hold);
     const heldFromBefore = isNew ? Number.POSITIVE_INFINITY : backlog.oldestStamp;
-    this.#hasReclaimed ||= backlog.reclaimsDelayed(hold);
+    this.#hasReclaimed ||= backlog.reclaimsDelayed(hold) || (isNew && this.#areIncomplete);
     backlog.setHold(hold);
     if (backlog.oldestStamp < heldFromBefore) this.#newlyHeldFrom = Math.min(this.#newlyHeldFrom, backlog.oldestStamp);
   }
@@ -126,7 +126,7 @@ export class Holds {
     return stamp;
   }
 
-  /** Whether a hold has gone back to entries that an earlier one had released, since the last call. */
+  /** Whether a hold has come for entries that an earlier one had released, or that were stored without one, since the last call. */
   takeHasReclaimed(): boolean {
     const hasReclaimed = this.#hasReclaimed;
     this.#hasReclaimed = false;
