@@ -269,7 +269,20 @@ export class StorageFaults {
     await this.#killAndRestart(nodes, () => {
       for (const node of nodes) this.#diskOf(node).empty(...(lost === 'history' ? ['identity.key'] : []));
     });
-    return `lost zone: ${namesOf(nodes)} with their ${lost}`;
+    const forgotten = await this.#forgetUnreplaced(nodes);
+    return `lost zone: ${namesOf(nodes)} with their ${lost}${forgotten > 0 ? `; forgot ${forgotten} old nodes` : ''}`;
+  }
+
+  /**
+   * After the clocks have gone back, a new node may seem older than the lost one at its URL, and so does not replace it. The
+   * cluster then recovers only when an operator follows its warning. Returns the number of forgotten nodes.
+   */
+  async #forgetUnreplaced(lost: readonly TortureNode[]): Promise<number> {
+    const { nodes } = await this.#cluster.untilAgreed();
+    const unreplaced = nodes.filter(({ state, replaced }) => state === 'failed' && !replaced);
+    const ids = unreplaced.map(({ id }) => id).filter((id) => lost.some((node) => node.id === id));
+    if (ids.length > 0) await halod(['forget', ...ids, '--node', this.#anyNode().url]);
+    return ids.length;
   }
 
   /** While the node runs with the wrong options, the cluster is judged as one without a fault. */
