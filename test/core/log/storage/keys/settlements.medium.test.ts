@@ -236,6 +236,8 @@ test('a value on forgotten nodes outlasts a settlement, with the default of two 
   }
   cluster.heal();
   cluster.isolate(...absent);
+  // the two sides that meet must be able to dial each other
+  cluster.dropsFramesSilently = false;
   cluster.run(60_000);
   t.like(cluster.page(first[0]!, 'state').entries[0], { data: '"original"', repeats: 'retried' });
   cluster.rejoin();
