@@ -5,6 +5,7 @@ import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
 import { entryOf } from '../../../../lib/core/features/patterns/items.js';
 import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
 import { formatPlace, parsePlace } from '../../../../lib/wire/position/pattern-position.js';
+import { slotOf } from '../../../../lib/wire/slot.js';
 import { PatternCluster, shown } from './cluster.js';
 
 const GAP_OF_ALL = 'gap in ';
@@ -213,46 +214,54 @@ test('so does a group, also if it moves while messages are open', (t) => {
   t.deepEqual(shown(cluster.next().items), sent.slice(2));
 });
 
+/**
+ * A cut-off owner stores more entries than notes can place, and a reader passes their stamps. `heir` serves the channel
+ * meanwhile, and owns the group. Afterwards, only it knows the later places of some entries.
+ */
+function passManyLateEntries(groupPattern: string) {
+  const cluster = new PatternCluster(4);
+  cluster.putGroup(groupPattern);
+  const heir = cluster.ownerOf('#source:group:work');
+  const isNextOwnerOf = (name: string) => heir.core.placement.table.holdersOf(slotOf(name, 16))[1] === heir.core.id;
+  const channel = Array.from({ length: 50 }, (_, i) => `order:${i}`).find(isNextOwnerOf)!;
+  const owner = cluster.ownerOf(channel);
+  const { position } = cluster.read('order:*', 'now', heir);
+  const sent = Array.from({ length: 150 }, (_, i) => i + 1);
+  cluster.isolate(owner);
+  for (const n of sent) cluster.publish(owner, channel, n);
+  cluster.run(8_000);
+  cluster.read('order:*', 'now', heir);
+  cluster.rejoin();
+  const notes = [...heir.core.channels.store.faults.encoded.keys()];
+  if (!notes.some((name) => name.startsWith('late'))) throw new Error('notes have the places of all entries');
+  return { cluster, heir, position, sent };
+}
+
 test('late entries beyond those in notes keep their order too, and cause a gap once their node is gone', (t) => {
-  const { cluster, position, sent } = afterSplit(300);
+  const { cluster, heir, position, sent } = passManyLateEntries('order:*');
   t.deepEqual(shown(cluster.readAll('order:*', position).items), sent);
-  cluster.kill(cluster.ownerOf('order:1'));
+  cluster.kill(heir);
   cluster.run(15_000);
   t.true(shown(cluster.readAll('order:*', position).items).includes(GAP_OF_ALL));
 });
 
 test('a reader that gets such entries after their node has left does not get them again from an older stream', (t) => {
-  const cluster = new PatternCluster(4);
-  cluster.putGroup('order:*');
-  const { position } = cluster.read('order:*', 'now');
-  const owner = cluster.ownerOf('order:1');
-  const [withOldStream, ...farSide] = cluster.live.filter((node) => node !== owner);
-  const sent = Array.from({ length: 150 }, (_, i) => i + 1);
-  cluster.isolate(...farSide);
-  cluster.run(15_000);
-  for (const n of sent) cluster.send(n, { channel: 'order:1' }, farSide[0]);
-  cluster.rejoin();
+  const { cluster, heir, position, sent } = passManyLateEntries('order:*');
+  const [withOldStream, other] = cluster.live.filter((node) => node !== heir);
   cluster.readAll('order:*', position, withOldStream);
-  owner.core.drain(cluster.now);
-  cluster.runUntil(() => owner.core.state === 'left', 30_000);
-  cluster.kill(owner);
-  const first = cluster.read('order:*', position, farSide[0], sent.length - 10);
+  heir.core.drain(cluster.now);
+  cluster.runUntil(() => heir.core.state === 'left', 30_000);
+  cluster.kill(heir);
+  const first = cluster.read('order:*', position, other, sent.length - 10);
   const rest = cluster.readAll('order:*', first.position, withOldStream);
   t.deepEqual(shown([...first.items, ...rest.items]), [...sent, GAP_OF_ALL]);
 });
 
 test('an idle group that has passed such entries gets no gap for them when it moves', (t) => {
-  const cluster = new PatternCluster(4);
-  cluster.putGroup('other:*');
-  const owner = cluster.ownerOf('#source:group:work');
-  const channel = Array.from({ length: 50 }, (_, i) => `order:${i}`).find((name) => cluster.ownerOf(name) === owner)!;
-  cluster.isolate(...cluster.live.slice(2));
-  cluster.run(15_000);
-  for (let n = 0; n < 300; n++) cluster.send(n, { channel }, cluster.live[2 * (n % 2)]);
-  cluster.rejoin();
+  const { cluster, heir } = passManyLateEntries('other:*');
   t.deepEqual(shown(cluster.next().items), []);
   cluster.run(500);
-  cluster.kill(owner);
+  cluster.kill(heir);
   cluster.run(5_000);
   t.deepEqual(shown(cluster.next().items), []);
 });
