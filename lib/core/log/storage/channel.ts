@@ -296,7 +296,7 @@ export class Channel {
 
   /** A message ended the channel. Only deletions are accepted until that message is removed or deleted. */
   get hasEnded(): boolean {
-    return this.endStamp > this.#removedStamp;
+    return this.#ends.length > 0 && this.endStamp > this.#removedStamp;
   }
 
   /** Whether readers can already get the message that ended the channel. */
