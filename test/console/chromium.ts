@@ -63,8 +63,12 @@ export async function newPage(browser: Browser, options: BrowserContextOptions =
 }
 
 /** Opens a page, and collects the errors on it. */
-export async function openPage(browser: Browser, url: string): Promise<{ page: Page; errors: string[] }> {
-  const page = await newPage(browser, { viewport: LAPTOP });
+export async function openPage(
+  browser: Browser,
+  url: string,
+  options: BrowserContextOptions = {},
+): Promise<{ page: Page; errors: string[] }> {
+  const page = await newPage(browser, { viewport: LAPTOP, ...options });
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));
   page.on('console', (message) => {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, request as forward, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
-import type { Page } from 'playwright-core';
+import type { BrowserContextOptions, Page } from 'playwright-core';
 import { freePort } from '../../bench/harness/servers.js';
 import { createNode, createToken } from '../../lib/index.js';
 import { testWithChromium } from '../needs.js';
@@ -12,10 +12,10 @@ import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium
 
 const HTML = '<img src=x onerror=alert(1)>';
 
-async function open(t: ExecutionContext, url: string) {
+async function open(t: ExecutionContext, url: string, options?: BrowserContextOptions) {
   const browser = await launch();
   t.teardown(() => browser.close());
-  return openPage(browser, url);
+  return openPage(browser, url, options);
 }
 
 const scrollsSideways = (page: Page) => page.evaluate(() => document.documentElement.scrollWidth > innerWidth);
@@ -210,13 +210,12 @@ testWithChromium(
       );
       request.pipe(onward.on('error', () => response.destroy()));
     });
-    const { page, errors } = await open(
+    const { page } = await open(
       t,
       `http://ann:secret@${await listen(t, proxy)}/ops/console#/channel?name=room`,
+      // the node's own 401 makes the browser ask for the password again
+      { httpCredentials: { username: 'ann', password: 'secret' } },
     );
-    t.teardown(() => {
-      if (!t.passed) t.log(errors);
-    });
     await page.getByText('This cluster needs its API key').waitFor();
     await page.keyboard.type('open sesame\n');
     await page.check('#live');
