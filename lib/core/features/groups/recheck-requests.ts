@@ -75,7 +75,7 @@ export class RecheckRequests {
   #newer = this.#older;
   #nextSnapshotAt = 0;
   readonly #unnoted: UnnotedAbsence;
-  /** This node's `passed` note, or the one that stands in for it, as far as it has been handled. */
+  /** The stamp of the latest `passed` note that has been handled: this node's own, or one that `#unnoted` has found. */
   #passedAt = 0;
   #return: Return | null = null;
   /** The requests that are not stored yet, plus one for each return whose requests are still being prepared. */

@@ -38,9 +38,9 @@ export class FormerSlots {
   }
 
   /**
-   * In a partition, this node may close stamps of a slot without having its entries. If it is no holder afterwards, it
-   * only gets them in some later failure, and must not take them for late then: readers have had a gap for the partition.
-   * Call it before the table changes.
+   * In a partition, this node may close stamps of a slot without having its entries. If it does not hold the slot
+   * afterwards, it receives them only after a later failure. They must not count as late then, because readers have already
+   * had a gap for the partition. Call it before the table changes.
    */
   forgetClosedStamps(): void {
     const { closed, faults } = this.#store;
