@@ -25,6 +25,7 @@ export const RELEASES: readonly Release[] = [
   { commit: 'b7056732', version: '1.0.0-rc.3', format: 4, wire: 3 },
   { commit: '5d5625b9', version: '1.0.0-rc.4', format: 5, wire: 4 },
   { commit: 'e9657a83', version: '1.0.0-rc.5', format: 6, wire: 5 },
+  { commit: '52e9ff1c', version: '1.0.0', format: 6, wire: 6 },
 ];
 
 export const LAST_RELEASE = RELEASES.at(-1)!;
