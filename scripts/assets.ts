@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { chmod, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { extname, join, resolve } from 'node:path';
 import { writeBundles, writeCommonJsTypes, writeConsole } from './bundles.js';
-import { writeGeneratedModules } from './generated.js';
+import { writePageFiles, writeVersion } from './generated.js';
 import { separateModules } from './modules.js';
 import { writeNodeBundle } from './node-bundle.js';
 import { writePythonFile } from './python-file.js';
@@ -30,8 +30,9 @@ for (const page of PAGES) {
   await cp(page, target, { recursive: true, filter: (source) => COPIED_EXTENSIONS.has(extname(source)) });
 }
 const lib = resolve(out, 'lib');
+await writeVersion(lib);
 await Promise.all([writeBundles(out), writeConsole(out)]);
-await writeGeneratedModules(lib);
+await writePageFiles(lib);
 // as a separate module, it keeps its escapes
 const separate = (await separateModules(lib)).add(join(lib, 'node/entrances/routes/page-files.js'));
 await writeNodeBundle(lib, separate);

@@ -5,9 +5,12 @@ import { build } from 'esbuild';
 import { modulesOf } from './modules.js';
 import { write } from './output.js';
 
-export async function writeGeneratedModules(lib: string): Promise<void> {
+export async function writeVersion(lib: string): Promise<void> {
   const { version } = JSON.parse(await readFile('package.json', 'utf8')) as { version: string };
-  await writeModule(join(lib, 'node/process/version.js'), { VERSION: version });
+  await writeModule(join(lib, 'base/version.js'), { VERSION: version });
+}
+
+export async function writePageFiles(lib: string): Promise<void> {
   await writeModule(join(lib, 'node/entrances/routes/page-files.js'), {
     CLIENT_SCRIPT: await readFile(join(lib, 'client/browser.cjs'), 'utf8'),
     CLIENT_MODULES: await clientModules(lib),

@@ -141,7 +141,7 @@ export class ValueChannel<T> {
   /** Resolves once the nodes have received what `sendToNodes` has sent so far, or cannot be asked. */
   async untilNodesReceived(): Promise<void> {
     await Promise.allSettled(Array.from(this.#batches.values(), ({ sent }) => sent));
-    // a presence query is a barrier: it follows the values over the same links, and nodes of every release answer it
+    // a presence query is a barrier: it follows the values over the same links
     await this.#node.presence(this.#channel).catch(() => undefined);
   }
 

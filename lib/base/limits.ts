@@ -25,8 +25,8 @@ export const LIMITS = {
   batchMessagesMax: 1_000,
   /** The data of an entry between nodes and on disk: the largest message in a dead letter. A whole entry must be below 1 MiB. */
   entryDataBytesMax: 1_016 * KiB,
-  /** The same for releases up to 1.0.0-rc.4. Checkpoints of sources and dead letters use the room above `dataBytesMax`. */
-  smallEntryDataBytesMax: 128 * KiB,
+  /** The entry in which a source stores its position, and the messages that it is about to publish. */
+  checkpointBytesMax: 128 * KiB,
   tokenBytesMax: 4 * KiB,
   /** The query of a URL. */
   queryBytesMax: 8 * KiB,
@@ -107,7 +107,7 @@ export const LIMITS = {
   requestsUnanswered: 16,
   /** Bytes queued for one client before its connection is closed with `slow`. */
   clientQueueBytesMax: 4 * MiB,
-  /** The same in a cluster with large messages. A client that catches up gets a channel's whole history at once. */
+  /** The same in a cluster with a raised `--message-size`. A client that catches up gets a channel's whole history at once. */
   largeQueueBytesMax: 32 * MiB,
   /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
   ephemeralQueueBytesMax: 64 * KiB,

@@ -5,26 +5,23 @@
  * seen. Code that retries therefore remembers whether an attempt has ended without a refusal. If one has, it reports a
  * later error only if that holds for all attempts, and otherwise `timeout` or `unknown`.
  */
-import { subcodeOf } from './error-texts.js';
 import type { ErrorBody, ErrorCode } from './errors.js';
 
 /** `unauthorized` is temporary for a client that can get a new token. */
-const TEMPORARY_REFUSALS: readonly ErrorCode[] = ['order', 'too-many', 'draining', 'overloaded', 'unauthorized'];
-const OUTAGE_REFUSALS: readonly ErrorCode[] = ['copies', 'starting', 'unavailable'];
+const TEMPORARY_REFUSALS: readonly ErrorCode[] = [
+  'order',
+  'too-many',
+  'draining',
+  'overloaded',
+  'unauthorized',
+  'copies',
+  'starting',
+  'unavailable',
+];
 
 /** Whether the error proves that the attempt which it answers has not stored the message. */
-export function isRefusal(error: ErrorBody): boolean {
-  const { code, retry } = error;
-  if (!retry) return code !== 'unknown';
-  return isTemporaryRefusal(code) || OUTAGE_REFUSALS.includes(code) || subcodeOf(error) === 'app-timeout';
-}
-
-/**
- * A stricter test than `isRefusal`, for errors with `retry`. It leaves out the errors of an outage, because nodes up to
- * 1.0.0-rc.3 may answer `copies` after an attempt of their own that may be stored.
- */
-export function isTemporaryRefusal(code: ErrorCode): boolean {
-  return TEMPORARY_REFUSALS.includes(code);
+export function isRefusal({ code, retry, subcode }: ErrorBody): boolean {
+  return retry ? TEMPORARY_REFUSALS.includes(code) || subcode === 'app-timeout' : code !== 'unknown';
 }
 
 /** Whether the error is true whatever has become of earlier attempts, because the owner has looked for them. */

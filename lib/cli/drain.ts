@@ -3,9 +3,10 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import { CommandError } from './failure.js';
 import { colour, countOf, note, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type CommonOptions, call, clientsOf, getCluster, nodeUrl, openStream } from './request.js';
+import { type CommonOptions, call, clientsOf, getCluster, nodeUrl, openStream } from './request.js';
 
 const STATE_POLL_INTERVAL_MS = 250;
 
@@ -37,7 +38,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     const node = (await getClusterIfUp(options))?.nodes.find((node) => node.id === id);
     if (!node || node.state === 'left') break;
     // a higher generation means that a supervisor has already restarted the node
-    if (nodeBefore?.generation !== undefined && (node.generation ?? 0) > nodeBefore.generation) break;
+    if (nodeBefore !== undefined && node.generation > nodeBefore.generation) break;
     if (node.state === 'failed') throw new CommandError('node-failed', `${node.url} ended before it had left`);
     const clients = clientsOf(node);
     if (clients !== reportedClients && !options.json) note(`  ${countOf(clients, 'client')} left to move`);
@@ -48,7 +49,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   else printLine(`${colour('green', 'done')} ${url} has left`);
 }
 
-/** With the header `halod-wait`, a node sends one line, and keeps its response open until it has stopped. Older releases end it at once. */
+/** With the header `halod-wait`, a node sends one line, and keeps its response open until it has stopped. */
 async function startWatchedDrain(options: CommonOptions): Promise<Drain> {
   const input = Readable.from(
     await openStream(options, '/v1/drain', { method: 'POST', headers: { 'halod-wait': '1' } }),
@@ -59,7 +60,7 @@ async function startWatchedDrain(options: CommonOptions): Promise<Drain> {
 }
 
 /** Returns undefined if no node serves any more, as after draining the last one. */
-async function getClusterIfUp(options: CommonOptions): Promise<ClusterAnswer | undefined> {
+async function getClusterIfUp(options: CommonOptions): Promise<ClusterInfo | undefined> {
   try {
     return await getCluster(options);
   } catch (error) {

@@ -1,6 +1,5 @@
 /** `halod channels`, `halod users` and `halod why`: what goes on inside the whole cluster. */
 
-import { isUnknownPath } from '../base/error-texts.js';
 import { formatAge, formatSize } from '../base/units.js';
 import { exactJson } from '../client/long-numbers.js';
 import {
@@ -16,7 +15,7 @@ import {
 } from '../wire/client/inspection.js';
 import type { WireMessage } from '../wire/messages.js';
 import { checkArgument } from './arguments.js';
-import { CommandError, UsageError } from './failure.js';
+import { type CommandError, UsageError } from './failure.js';
 import {
   type ColumnTitle,
   colour,
@@ -135,15 +134,9 @@ function listQuery({ match, sort, limit, after }: ListFlags, sorts: readonly str
 }
 
 /** A `route` that ends with a slash is about the one channel or user that the query names. */
-async function get<T>(flags: CommonOptions, route: string, query: Record<string, unknown>): Promise<T> {
+function get<T>(flags: CommonOptions, route: string, query: Record<string, unknown>): Promise<T> {
   const given = Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]]));
-  try {
-    return await getExact<T>(flags, `/v1/${route}?${new URLSearchParams(given)}`);
-  } catch (error) {
-    const isUnknownRoute = error instanceof CommandError && isUnknownPath(error.message);
-    if (!isUnknownRoute) throw error;
-    throw new CommandError('not-upgraded', `${error.message}; check --node, or upgrade that node`);
-  }
+  return getExact<T>(flags, `/v1/${route}?${new URLSearchParams(given)}`);
 }
 
 function show<T extends ClusterWide>(answer: T, { json }: CommonOptions, print: (answer: T) => void): void {

@@ -4,13 +4,13 @@
  */
 
 import { LIMITS } from '../base/limits.js';
-import { DEFAULTS } from '../config/options.js';
+import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import { isLive } from '../core/cluster/membership/types.js';
 import { type ChangePlan, type PlannedChange, planChange } from '../core/cluster/table/plan.js';
 import type { TableMember } from '../core/cluster/table/types.js';
 import { UsageError } from './failure.js';
 import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine, rightAligned } from './output.js';
-import { type ClusterAnswer, type ClusterNode, type CommonOptions, clientsOf, getCluster, nodeUrl } from './request.js';
+import { type CommonOptions, clientsOf, getCluster, nodeUrl } from './request.js';
 
 interface PlanOptions extends CommonOptions {
   readonly add?: number;
@@ -47,9 +47,9 @@ export async function runPlan(options: PlanOptions): Promise<void> {
 }
 
 /** Asks each live node for its figures. A node that does not answer is assumed to be like the one named by `--node`. */
-async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promise<ReadonlyMap<string, NodeFigures>> {
+async function fetchFigures(cluster: ClusterInfo, options: PlanOptions): Promise<ReadonlyMap<string, NodeFigures>> {
   const figures = new Map<string, NodeFigures>();
-  const defaults = { moveRate: cluster.moveRate ?? DEFAULTS.moveRate, historyBytes: cluster.historyBytes ?? 0 };
+  const defaults = { moveRate: cluster.moveRate, historyBytes: cluster.historyBytes };
   const live = cluster.nodes.filter(isLive);
   await Promise.all(
     live.map(async ({ id, url }) => {
@@ -64,13 +64,13 @@ async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promi
 }
 
 /** The members of the slot table, which lacks nodes that are joining or have left. */
-function membersOf(cluster: ClusterAnswer): TableMember[] {
+function membersOf(cluster: ClusterInfo): TableMember[] {
   return cluster.nodes
     .filter(({ state }) => state === 'alive' || state === 'suspect' || state === 'draining' || state === 'failed')
     .map(({ id, weight, zone, state }) => ({ id, weight, zone, live: state !== 'failed' }));
 }
 
-function readChanges({ add, remove, weight }: PlanOptions, cluster: ClusterAnswer): PlannedChange[] {
+function readChanges({ add, remove, weight }: PlanOptions, cluster: ClusterInfo): PlannedChange[] {
   const removed = remove.map((text) => findNode(text, cluster, '--remove'));
   const changes: PlannedChange[] = removed.map(({ id }) => ({ kind: 'remove', id }));
   const changedIds = new Set(removed.map(({ id }) => id));
@@ -95,7 +95,7 @@ function readChanges({ add, remove, weight }: PlanOptions, cluster: ClusterAnswe
 }
 
 /** Finds a node by its id, by the beginning of its id if that is unique, or by its address. */
-function findNode(text: string, cluster: ClusterAnswer, flag: string): ClusterNode {
+function findNode(text: string, cluster: ClusterInfo, flag: string): NodeInfo {
   const byId = cluster.nodes.filter((node) => node.id.startsWith(text));
   if (byId.length === 1) return byId[0]!;
   if (byId.length > 1) throw new UsageError(`${flag}: ${byId.length} nodes have an id that begins with ${text}`);
@@ -106,14 +106,14 @@ function findNode(text: string, cluster: ClusterAnswer, flag: string): ClusterNo
 }
 
 /** Assumes that the clients and the history of a node are spread evenly over its slots. */
-function forecastOf(plan: ChangePlan, cluster: ClusterAnswer, figures: ReadonlyMap<string, NodeFigures>): MoveForecast {
+function forecastOf(plan: ChangePlan, cluster: ClusterInfo, figures: ReadonlyMap<string, NodeFigures>): MoveForecast {
   const connections = new Map(cluster.nodes.map((node) => [node.id, clientsOf(node)]));
   let clients = 0;
   for (const { id, ownedBefore, ownedLost } of plan.nodes) {
     if (ownedBefore > 0) clients += ((connections.get(id) ?? 0) * ownedLost) / ownedBefore;
   }
   let seconds = 0;
-  const newNodeRate = cluster.moveRate ?? DEFAULTS.moveRate;
+  const newNodeRate = cluster.moveRate;
   let moveRate = newNodeRate;
   for (const { id, ownedGained } of plan.nodes) {
     if (ownedGained === 0) continue;
@@ -145,7 +145,7 @@ function formatPlan(
   plan: ChangePlan,
   moves: MoveForecast,
   changes: readonly PlannedChange[],
-  cluster: ClusterAnswer,
+  cluster: ClusterInfo,
 ): string[] {
   const urls = new Map(cluster.nodes.map((node) => [node.id, node.url]));
   const share = (100 * plan.usersMovedShare).toFixed(1);

@@ -1,5 +1,6 @@
 /** Calls to a node's HTTP interface. Each failed call throws a CommandError. */
 
+import { isTooOld, OLDEST_RELEASE } from '../base/oldest-release.js';
 import { parseWithLongNumbers } from '../client/long-numbers.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
@@ -20,20 +21,8 @@ export interface CommonOptions extends NodeTarget {
   readonly json?: true;
 }
 
-/** `T` with the fields `Newer` made optional, because older releases do not send them. */
-type OfAnyRelease<T, Newer extends keyof T> = Omit<T, Newer> & Partial<Pick<T, Newer>>;
-
-/** `boot` is the earlier name of `generation`. */
-export type ClusterNode = OfAnyRelease<NodeInfo, 'generation' | 'boot'>;
-
-/** The answer of `GET /v1/cluster`. */
-export interface ClusterAnswer
-  extends OfAnyRelease<Omit<ClusterInfo, 'nodes'>, 'acks' | 'moveRate' | 'historyBytes' | 'wanted'> {
-  readonly nodes: readonly ClusterNode[];
-}
-
 /** The number of a node's clients. A node that has not reported it yet has -1 `connections`, which counts as 0. */
-export function clientsOf(node: ClusterNode): number {
+export function clientsOf(node: NodeInfo): number {
   return Math.max(0, node.connections);
 }
 
@@ -133,8 +122,13 @@ function refusalOf(answer: unknown, fallback: string): CommandError {
   return new CommandError(error?.code ?? 'failed', error?.message ?? fallback, { retry: error?.retry ?? false });
 }
 
-export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {
-  return call<ClusterAnswer>(target, '/v1/cluster');
+/** @throws CommandError `not-upgraded` if the node is too old for this command */
+export async function getCluster(target: NodeTarget): Promise<ClusterInfo> {
+  const cluster = await call<ClusterInfo>(target, '/v1/cluster');
+  const version = cluster.nodes.find(({ id }) => id === cluster.self)?.version;
+  if (version === undefined || !isTooOld(version)) return cluster;
+  const text = `the node runs halod ${version}, and this command needs ${OLDEST_RELEASE} or later; use that node's own command`;
+  throw new CommandError('not-upgraded', text);
 }
 
 function unreachableError(url: string, error: unknown): CommandError {

@@ -39,7 +39,7 @@ export function runRevoke(options: RevokeOptions): Promise<void> {
   return postAndReport(options, '/v1/revoke', { id, user, before: time }, `${tokens} are revoked`);
 }
 
-/** Converts the time to ISO 8601, because older nodes guess what other forms mean. */
+/** Returns the time in ISO 8601. */
 function readBefore(text: string): string {
   try {
     return new Date(readTime(text, '--before', Date.now())).toISOString();

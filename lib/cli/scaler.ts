@@ -71,8 +71,7 @@ export class Scaler {
   async #nodesForLoad(urls: readonly string[]): Promise<WantedNodes['load']> {
     for (const node of urls) {
       try {
-        const { wanted } = await getCluster({ node, apiKey: this.#options.apiKey });
-        if (wanted) return wanted.load;
+        return (await getCluster({ node, apiKey: this.#options.apiKey })).wanted.load;
       } catch (error) {
         // a node that cannot be reached may have just ended, so ask the next one
         if (!(error instanceof CommandError && error.code === 'unreachable')) throw error;

@@ -1,13 +1,13 @@
 /** `halod status`: shows the nodes, sources and groups of a cluster, as one node sees them. */
 
-import { hasSuccessor } from '../core/cluster/membership/successor.js';
+import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import { isLive } from '../core/cluster/membership/types.js';
 import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/services/sources/status.js';
 import { formatGroups, getGroups } from './groups.js';
 import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine, rightAligned } from './output.js';
 import type { Rates } from './rates.js';
-import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, clientsOf, getCluster } from './request.js';
+import { type CommonOptions, call, clientsOf, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
 const BAR_COLUMNS = 72;
@@ -16,7 +16,7 @@ const SOURCE_COLOURS: Record<string, 'green' | 'yellow'> = { running: 'green', s
 
 export async function runStatus(options: CommonOptions): Promise<void> {
   const cluster = await getCluster(options);
-  // errors are ignored, because older nodes lack these two routes, and both need the API key
+  // errors are ignored, because these two routes need the API key
   const { sources } = await call<{ sources: SourceStatus[] }>(options, '/v1/sources').catch(() => ({ sources: [] }));
   const groups = await getGroups(options).catch(() => []);
   if (options.json)
@@ -41,24 +41,19 @@ function formatSources(sources: readonly SourceStatus[]): string[] {
 }
 
 /** `rates`: by URL of the node; without them the table has no columns for rates. */
-export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string, Rates>): string[] {
+export function formatStatus(cluster: ClusterInfo, rates?: ReadonlyMap<string, Rates>): string[] {
   const { slots, copies, iteration } = cluster;
-  const processOf = ({ url, generation = 0 }: ClusterNode) => ({ url, generation });
-  const members = cluster.nodes.map((node) => ({ state: node.state, record: processOf(node) }));
-  // nodes of earlier releases do not say which members were replaced
-  const isReplaced = (node: ClusterNode): boolean =>
-    node.replaced ?? (node.state === 'failed' && hasSuccessor(processOf(node), members));
   // choose colours before nodes are left out, so that they are the same as in `shareBar`
   const nodes = cluster.nodes
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))
-    .filter((node) => node.state !== 'left' && !isReplaced(node));
+    .filter((node) => node.state !== 'left' && !node.replaced);
   const figureTitles = ['slots', 'share', 'clients', ...(rates ? ['in/s', 'out/s'] : []), 'weight'];
   const hasDeployments = nodes.some(({ deployment }) => deployment !== undefined);
   const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + clientsOf(node), 0);
   return [
     `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${countOf(nodes.length, 'node')} live, ${countOf(clients, 'client')}, ${formatCount(slots)} slots, ${copies} ${copies === 1 ? 'copy' : 'copies'}, iteration ${iteration}`,
-    ...(cluster.wanted ? [formatWanted(cluster.wanted)] : []),
+    formatWanted(cluster.wanted),
     '',
     shareBar(cluster),
     '',
@@ -99,7 +94,7 @@ function formatWanted({ nodes, why, moves }: WantedNodes): string {
 }
 
 /** The nodes' shares of the slots as one line, each in the colour of its node. Slots without an owner are dots. */
-function shareBar({ nodes, slots }: ClusterAnswer): string {
+function shareBar({ nodes, slots }: ClusterInfo): string {
   let bar = '';
   let drawn = 0;
   let owned = 0;
@@ -113,7 +108,7 @@ function shareBar({ nodes, slots }: ClusterAnswer): string {
 }
 
 /** Empty for a dead node, and `?` for a new one that has not reported its clients yet. */
-function clientsCell(node: ClusterNode): string {
+function clientsCell(node: NodeInfo): string {
   if (!isLive(node)) return '';
   return node.connections < 0 ? '?' : formatCount(node.connections);
 }
@@ -126,7 +121,7 @@ export function nodeColour(index: number) {
   return NODE_COLOURS[index % NODE_COLOURS.length]!;
 }
 
-function stateColour(node: ClusterNode) {
+function stateColour(node: NodeInfo) {
   if (node.state === 'alive') return 'green';
   return node.state === 'failed' || node.state === 'left' ? 'red' : 'yellow';
 }

@@ -2,12 +2,13 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { stripVTControlCharacters as plain } from 'node:util';
+import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import { isLive } from '../core/cluster/membership/types.js';
 import { readDurationMs } from './arguments.js';
 import { CommandError } from './failure.js';
 import { colour, printJson } from './output.js';
 import { RateMeter, type Rates } from './rates.js';
-import { authorization, type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
+import { authorization, type CommonOptions, getCluster } from './request.js';
 import { formatStatus } from './status.js';
 
 /** Terminal escape codes. The first two also hide and show the cursor. */
@@ -48,7 +49,7 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
   }
 }
 
-function draw(cluster: ClusterAnswer, rates: ReadonlyMap<string, Rates>, warning: string, usesScreen: boolean): void {
+function draw(cluster: ClusterInfo, rates: ReadonlyMap<string, Rates>, warning: string, usesScreen: boolean): void {
   const heading = `${new Date().toLocaleTimeString('en-GB')}  ${warning === '' ? '' : colour('red', warning)}`;
   const lines = [heading, '', ...formatStatus(cluster, rates)];
   if (!usesScreen) {
@@ -66,7 +67,7 @@ function draw(cluster: ClusterAnswer, rates: ReadonlyMap<string, Rates>, warning
 }
 
 /** Asks one node after the other until one answers, because any of them may have died. */
-async function askAny(urls: readonly string[], options: CommonOptions): Promise<ClusterAnswer | undefined> {
+async function askAny(urls: readonly string[], options: CommonOptions): Promise<ClusterInfo | undefined> {
   for (const node of new Set(urls)) {
     try {
       return await getCluster({ ...options, node });
@@ -95,6 +96,6 @@ async function readRates(
   return rates;
 }
 
-function liveUrls(cluster: ClusterAnswer): string[] {
+function liveUrls(cluster: ClusterInfo): string[] {
   return cluster.nodes.filter(isLive).map((node) => node.url);
 }

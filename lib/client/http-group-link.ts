@@ -1,15 +1,11 @@
-/**
- * Makes a worker's calls over HTTP. It chooses the node, and retries without the newer fields if an older node
- * rejects them.
- */
+/** Makes a worker's calls over HTTP, and chooses the node for each. */
 
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
-import { isUnknownField, isUnknownGroup } from '../base/error-texts.js';
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { ceilingMs } from '../base/retry.js';
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { GroupLink, NextFields } from '../reader/group-link.js';
-import type { GroupBatch, GroupDefinition, WhenFull } from '../wire/client/groups.js';
+import type { GroupBatch, GroupDefinition } from '../wire/client/groups.js';
 import type { WireMessage } from '../wire/messages.js';
 import { HEDGE_MS, hedged } from './transports/hedged.js';
 import { decodeData } from './transports/json.js';
@@ -48,24 +44,13 @@ export class HttpGroupLink implements GroupLink {
     return runtime.handlerScope;
   }
 
-  async put(settings: { whenFull?: WhenFull | undefined; lookback?: number | undefined }): Promise<GroupDefinition> {
+  async put(settings: object): Promise<GroupDefinition> {
     runtime ??= await import('./worker-runtime.js');
-    return this.#call<GroupDefinition>('', settings).catch((error: HalodError) => {
-      const name = ['whenFull', 'attempts', 'backoff', 'lookback'].find((field) => isUnknownField(error, field));
-      if (name === undefined) throw error;
-      const canOmit =
-        name === 'whenFull' ? settings.whenFull === 'drop' : name === 'lookback' && settings.lookback !== undefined;
-      if (canOmit) return this.put({ ...settings, [name]: undefined });
-      throw new HalodError('not-upgraded', `a node runs a release without ${name}; upgrade it`);
-    });
+    return this.#call('', settings);
   }
 
-  async next({ id, limit, wait, ...others }: NextFields, signal: AbortSignal): Promise<GroupBatch> {
-    const ask = (fields: object) => this.#call<GroupBatch>('/next', fields, 1_000 * wait, signal);
-    const batch = await ask({ id, limit, wait, ...others }).catch((error: HalodError) => {
-      if (!isUnknownField(error, 'id')) throw error;
-      return ask({ limit: Math.min(limit, others.concurrency), wait });
-    });
+  async next(fields: NextFields, signal: AbortSignal): Promise<GroupBatch> {
+    const batch = await this.#call<GroupBatch>('/next', fields, 1_000 * fields.wait, signal);
     return { ...batch, messages: batch.messages.map(decodeData<WireMessage>) };
   }
 
@@ -97,12 +82,11 @@ export class HttpGroupLink implements GroupLink {
     const timeout = waitMs + ceilingMs(TIMEOUTS.suspectMs, TIMEOUTS.queryMs, silences);
     const headers = action === '' ? { ...this.#headers, prefer: 'return=minimal' } : this.#headers;
     const options = { method: action === '' ? 'PUT' : 'POST', headers, timeout, signal };
-    const attempt = (lost?: AbortSignal, isRepeat = false) =>
+    const attempt = (lost: AbortSignal, isRepeat: boolean) =>
       send(url + this.#path + action, options, isRepeat && waitMs > 0 ? { ...fields, wait: 0 } : fields, lost);
-    const isIdempotent = action !== '/next' || 'id' in fields;
     const delayMs = action === '/renew' && !('done' in fields) ? RENEWAL_HEDGE_MS : HEDGE_MS;
     try {
-      const { status, body } = await (isIdempotent ? hedged(attempt, { delayMs, waitMs }) : attempt());
+      const { status, body } = await hedged(attempt, { delayMs, waitMs });
       const text = await body;
       this.#silences.delete(action);
       if (!text.startsWith('{'))
@@ -112,7 +96,6 @@ export class HttpGroupLink implements GroupLink {
       const answer = JSON.parse(text) as T & { error?: ErrorBody };
       if (status === 200) return answer;
       const { code, message, retry } = answer.error ?? {};
-      if (action === '/renew' && status === 404 && !isUnknownGroup(message)) throw new Error('it is too old to renew');
       // a gateway's error may have a code and a message too, but only a node's refusal is final
       const isFromNode = code && message && retry !== undefined;
       throw isFromNode ? new HalodError(code, message) : new Error(`HTTP status ${status}, not from a node`);
@@ -136,7 +119,7 @@ async function send(
   url: string,
   options: RequestOptions,
   fields: object,
-  lost?: AbortSignal,
+  lost: AbortSignal,
 ): Promise<{ status: number; body: Promise<string> }> {
   const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http');
   return new Promise((resolve, reject) => {
@@ -147,7 +130,7 @@ async function send(
       resolve({ status: response.statusCode!, body });
     });
     call.on('timeout', () => call.destroy(new Error(SILENT))).on('error', reject);
-    lost?.addEventListener('abort', () => call.destroy());
+    lost.addEventListener('abort', () => call.destroy());
     call.end(JSON.stringify(fields));
   });
 }

@@ -87,9 +87,6 @@ async function ask(request: PageQuestion, calls: PatternCalls, mayRenew: boolean
     return await query(request);
   } catch (error) {
     const { code } = error as HalodError;
-    // an older node ignores `match`, and complains that the request has no channel
-    if (request.match && (code === 'bad-channel' || code === 'not-found'))
-      throw new HalodError('not-upgraded', 'patterns need a newer halod on all nodes');
     if (core.isClosed) throw error;
     // the reader retries for as long as the client tries to get a valid token
     if (token.mayFix(error as HalodError)) throw new HalodError('unavailable', 'no valid token');

@@ -2,7 +2,9 @@
  * The client's end of a resumable socket: a byte stream to a service behind the cluster. A route is an address with a
  * transport, and a link is a connection over a route. When the link breaks, each round tries all routes once.
  */
+
 import { CLOSE, CLOSED_ABNORMALLY } from '../base/errors.js';
+import { VERSION } from '../base/version.js';
 import {
   decodePacket,
   encodePacket,
@@ -171,7 +173,8 @@ export class SocketResumer {
       apiKey: options.apiKey,
       headers: options.headers,
       isNew: !this.#resumeKey,
-      target: () => `${url}${path}?${this.#node ? `node=${this.#node}` : `age=${clientAgeMs()}${user}`}`,
+      target: () =>
+        `${url}${path}?${this.#node ? `node=${this.#node}` : `client=${VERSION}&age=${clientAgeMs()}${user}`}`,
       packet: (fields) => this.#packet(fields),
       onConnected: () => {
         if (this.#link === link) clearTimeout(this.#timer);

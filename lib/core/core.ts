@@ -9,7 +9,6 @@ import { HalodError, MalformedFrame } from '../base/errors.js';
 import { TIMEOUTS } from '../base/timeouts.js';
 import { newEntry, STAMPS_PER_MS } from '../wire/entry/entry-bytes.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
-import { WIRE_VERSIONS } from '../wire/peer/handshake.js';
 import { encodeMembership } from '../wire/peer/membership.js';
 import type { ChannelChoice } from '../wire/peer/patterns.js';
 import { decodeFrame } from '../wire/peer/peer-frame.js';
@@ -247,20 +246,14 @@ export class Core {
 
   // links deliver frames in order; when one breaks, the last frames may be lost
 
-  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol, by default this node's. */
-  onLinkUp(
-    peer: NodeId,
-    generation: Generation,
-    now: number,
-    dialled?: string,
-    wire: number = WIRE_VERSIONS.wire,
-  ): void {
+  /** `dialled`: the URL, if the link is the result of `dial`. */
+  onLinkUp(peer: NodeId, generation: Generation, now: number, dialled?: string): void {
     this.slices.setTime(now);
     this.#inbox.onPeerEvent(peer, 'link-up', now);
-    this.channels.onPeerUp(peer, generation, now, wire);
+    this.channels.onPeerUp(peer, generation, now);
     // a request from before this node was cut off may be under way for as long as a publish may take
     const wasRecentlyCutOff = now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs;
-    this.#parts.network.onLinkUp(peer, wire, now, wasRecentlyCutOff);
+    this.#parts.network.onLinkUp(peer, now, wasRecentlyCutOff);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.groupHolds.spread.onLinkUp(peer);
@@ -345,10 +338,6 @@ export class Core {
     this.#requestFlush();
   }
 
-  wireOf(peer: NodeId): number | undefined {
-    return this.#parts.network.wireOf(peer);
-  }
-
   /** Whether the cluster keeps up with this node's publishes. If not, further ones should wait. */
   hasRoomForPublishes(now: number): boolean {
     return this.#isStopped || this.#parts.publishRouter.hasRoom(now);
@@ -365,8 +354,6 @@ export class Core {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
     if (this.channels.lease.isLost(now)) return request.done(SLOT_MOVED);
-    const refused = this.#ports.admitLarge?.(request);
-    if (refused) return request.done(refused);
     this.channels.append({ ...request, entry: newEntry(request) }, now);
     this.#requestFlush();
   }

@@ -7,7 +7,7 @@ import { HalodError } from '../base/errors.js';
 import { LIMITS } from '../base/limits.js';
 import { remember } from '../base/remember.js';
 import type { NodeId } from '../wire/ids.js';
-import { type RoutingMessage, WIRE_WITH_DEPLOYS } from '../wire/peer/routing.js';
+import type { RoutingMessage } from '../wire/peer/routing.js';
 import { deploymentOf } from './cluster/membership/deployment-label.js';
 import type { RecordVersion } from './cluster/membership/record.js';
 import { isLive, type LinkDownReason, type Member } from './cluster/membership/types.js';
@@ -144,10 +144,8 @@ export class Deploys {
       this.#nextAskAt = now + ASK_INTERVAL_MS;
       for (const id of this.#unconfirmedOwners()) {
         if (id === self && this.#hasAllCopies(now)) this.#confirmed.add(id);
-        if (!network.linked.has(id)) continue;
-        // an earlier release knows nothing of deployments, so there is nothing to wait for
-        if (!this.#knowsDeploys(id)) this.#confirmed.add(id);
-        else network.sendRouting(id, { type: 'copies-ask', iteration: placement.table.iteration, isJoining });
+        if (network.linked.has(id))
+          network.sendRouting(id, { type: 'copies-ask', iteration: placement.table.iteration, isJoining });
       }
     }
     return this.#unconfirmedOwners().length === 0;
@@ -245,8 +243,7 @@ export class Deploys {
   #announceGone(id: NodeId, now: number): void {
     const { membership, network } = this.#parts;
     const { generation, incarnation } = membership.recordOf(id)!;
-    for (const peer of network.linked)
-      if (this.#knowsDeploys(peer)) network.sendRouting(peer, { type: 'gone', id, generation, incarnation });
+    for (const peer of network.linked) network.sendRouting(peer, { type: 'gone', id, generation, incarnation });
     this.#forgetForGood(id, { generation, incarnation }, now);
   }
 
@@ -274,9 +271,5 @@ export class Deploys {
 
   #isInOwnDeployment({ record }: Member): boolean {
     return deploymentOf(record) === deploymentOf(this.#parts.membership.self);
-  }
-
-  #knowsDeploys(peer: NodeId): boolean {
-    return (this.#parts.network.wireOf(peer) ?? 0) >= WIRE_WITH_DEPLOYS;
   }
 }

@@ -79,7 +79,7 @@ export class PeerInbox {
         return this.#parts.sessionMoves.onGrant(from, m.count, m.spreadMs, now);
       case 'load':
         this.#parts.network.onLoad(from, m.connections);
-        this.#parts.balance.onReport(from, m.report?.clients);
+        this.#parts.balance.onReport(from, m.report.clients);
         return this.#parts.load.onReport(from, m.report);
       case 'fault':
         return this.#parts.network.onFault(now);

@@ -8,7 +8,6 @@ import type { Restored } from '../core/log/ports.js';
 import type { NodeId } from '../wire/ids.js';
 import { AppCalls, type AppContext } from './app/calls.js';
 import type { Embedding } from './entrances/server/embedding.js';
-import { sharePort } from './entrances/server/shared-port.js';
 import { NodeLifecycle } from './lifecycle/node-lifecycle.js';
 import type { CreateCore, Starter } from './lifecycle/starter.js';
 import type { CloseOptions } from './process/events.js';
@@ -87,11 +86,6 @@ export class Node extends AppCalls {
   /** The history that the node found on disk when it started, or `null` without the option `data`. */
   get restored(): Restored | null {
     return this.#lifecycle.startup.disk?.restored ?? null;
-  }
-
-  /** Also serves the connections to this port, which the workers of `node:cluster` can share. @internal */
-  share(host: string, port: number): Promise<void> {
-    return sharePort(this, host, port);
   }
 
   /** Serves a connection that arrived at the port that all workers share. @internal */

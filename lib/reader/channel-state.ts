@@ -3,7 +3,7 @@
  * then follows the channel's messages.
  */
 
-import { HalodError } from '../base/errors.js';
+import type { HalodError } from '../base/errors.js';
 import type { WireMessage } from '../wire/messages.js';
 import { EMPTY_POSITION, formatPosition, isLostName, parsePosition } from '../wire/position/position.js';
 import type { History } from '../wire/queries.js';
@@ -120,12 +120,7 @@ export class ChannelState {
   }
 
   async #onFailure(error: HalodError): Promise<void> {
-    // an older node mistakes `state` for a position
-    const cause =
-      error.code === 'bad-position'
-        ? new HalodError('not-upgraded', 'keys and edits need a newer halod on all nodes')
-        : error;
-    if (!error.retry) for (const subscription of this.#subscriptions) subscription.fail(cause);
+    if (!error.retry) for (const subscription of this.#subscriptions) subscription.fail(error);
     if (this.#isWanted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     this.#isOutdated = true;
   }

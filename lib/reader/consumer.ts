@@ -309,7 +309,7 @@ export class Consumer {
 }
 
 /**
- * Passes the context only to a handler that requires a second argument. 1.0.0-rc.3 passed just the message, so a default
+ * Passes the context only to a handler that requires a second argument. A default
  * value or a rest parameter may mean something else, as in `(message, db = pool)` or `console.log`.
  */
 function withDeclaredArguments(handler: WorkHandler): WorkHandler {

@@ -8,11 +8,6 @@ import type { GroupLink } from './group-link.js';
 
 /** A lease is renewed after this fraction of its duration, which leaves time for timeouts at two nodes. */
 const RENEW_SHARE = 0.25;
-/**
- * A lease that cannot be renewed is given up after this fraction of its duration, so that the acknowledgement still
- * arrives in time.
- */
-const END_SHARE = 0.9;
 const RETRY_MS = 200;
 /**
  * The time within which a group's silent owner is replaced. A worker may keep its batch this much longer, because no
@@ -55,11 +50,6 @@ export class LeasedBatch {
     this.#standBy(ports.timeoutMs);
   }
 
-  /** Nodes of 1.0.0-rc.3 neither count attempts nor renew. */
-  get #isRenewable(): boolean {
-    return this.content.attempts !== undefined;
-  }
-
   /** The reason why this worker has lost the lease; null unless the loss is certain. */
   get loss(): HalodError | null {
     return this.#loss;
@@ -84,14 +74,9 @@ export class LeasedBatch {
 
   onTick(now: number): void {
     if (this.#loss !== null) return;
-    if (this.#isRenewable) {
-      const hasNews = this.#reported < this.#settled && this.#settled < this.content.messages.length;
-      if (hasNews && now >= this.#reportAt) void this.#report();
-      if (now >= this.#renewAt) void this.#renew(now);
-    } else if (now > this.#renewedAt + END_SHARE * this.#leaseMs) {
-      const text = `the handler is too slow for a lease of ${this.content.lease} s, and the nodes are too old to renew it`;
-      this.#loss = new HalodError('timeout', text);
-    }
+    const hasNews = this.#reported < this.#settled && this.#settled < this.content.messages.length;
+    if (hasNews && now >= this.#reportAt) void this.#report();
+    if (now >= this.#renewAt) void this.#renew(now);
   }
 
   /** Renewals carry no outcomes, so that they need not wait for a write. */
@@ -137,6 +122,6 @@ export class LeasedBatch {
   }
 
   #standBy(forMs: number): void {
-    if (this.#isRenewable) this.#ports.link.standBy?.(this.content.receipt, 2 * RENEW_SHARE * this.#leaseMs, forMs);
+    this.#ports.link.standBy?.(this.content.receipt, 2 * RENEW_SHARE * this.#leaseMs, forMs);
   }
 }

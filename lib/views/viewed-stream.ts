@@ -116,7 +116,7 @@ export class ViewedStream extends View<StreamView> {
     return this.#chunks.messages.length === 0 && !isGone && !this.isClosed;
   }
 
-  /** Fails if the channel has neither a message nor a writer. An older node does not say, so the page then keeps waiting. */
+  /** Fails if the channel has neither a message nor a writer. */
   #awaitWriter(subscription: Subscription): void {
     clearTimeout(this.#writerTimer);
     const isWaiting = (): boolean => this.#chunks.messages.length === 0 && !this.#expired && !subscription.closed;

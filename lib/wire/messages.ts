@@ -195,7 +195,7 @@ export type ServerMessage =
       pingMs: number;
       next: readonly string[];
       spreadMs: number;
-      /** The node supports keys and edits. An older node would store them as ordinary messages. */
+      /** The client of 1.0.0 sends keys and edits only to a node that says this. */
       keys?: true;
       /** The largest data that the node accepts, in bytes. If it is absent, the limit is 64 KiB. */
       messageSize?: number;

@@ -49,7 +49,7 @@ export class ChannelWriter {
   #lastHeartbeat: Promise<void> = Promise.resolve();
   /** The writer is ending the channel itself, so `ended` is no longer a failure. */
   #isEnding = false;
-  /** Nodes end a channel only if they have had a heartbeat. An old node or a proxy may accept none. */
+  /** Nodes end a channel only if they have had a heartbeat. A proxy may accept none. */
   #isWatched = false;
   #hasStored = false;
   /** Set once the channel is known to have ended. Resolves with the error for the app. */

@@ -302,8 +302,8 @@ test.serial('a shutdown that interrupts an answer waits until the app has saved 
   t.deepEqual(saved, ['Half']);
 });
 
-/** Announces an answer to the question `q`, and writes it as 1.0.0-rc.5 does. The caller ends the returned segment. */
-async function answerLikeRc5(node: Node) {
+/** Announces an answer to the question `q`, and writes it without `promptSegments` or `settled`. The caller ends the returned segment. */
+async function beginBareAnswer(node: Node) {
   const segment = node.writable(`${chatPrefix(USER)}answer:old:0`).getWriter();
   const lines = [
     { type: 'halod-prompt', message: { id: 'q', role: 'user', parts: [{ type: 'text', text: 'Hi' }] } },
@@ -323,7 +323,7 @@ async function answerLikeRc5(node: Node) {
 
 test('if an answer fails and never settles, only the pages that were open show an error', async (t) => {
   const { node, openTab } = await setUp(t, wholeAnswer);
-  const segment = await answerLikeRc5(node);
+  const segment = await beginBareAnswer(node);
   const watching = openTab();
   await until(() => textsOf(watching.messages)[1] === 'Half');
   await segment.abort(new Error('the server has died'));
@@ -336,7 +336,7 @@ test('if an answer fails and never settles, only the pages that were open show a
 
 test('a page that opens after the text of an unsettled answer has expired shows no error', async (t) => {
   const { node, openTab, login } = await setUp(t, wholeAnswer, { channels: { 'ai:*:answer:*': { history: 0 } } });
-  await (await answerLikeRc5(node)).abort(new Error('the server has died'));
+  await (await beginBareAnswer(node)).abort(new Error('the server has died'));
   const client = login(USER);
   const subscribe = client.subscribe.bind(client);
   let hasGap = false;

@@ -1,12 +1,7 @@
-/** `halod groups retry`, and the settings for retries, at real nodes. */
-import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { type Message, publisher } from '../../lib/client/index.js';
 import type { Node } from '../../lib/node/node.js';
-import { testWithHistory } from '../compat/history.js';
-import { buildRelease, RELEASES } from '../compat/releases.js';
 import { call, post, startNode } from '../node/running.js';
 import { run } from './running.js';
 
@@ -50,22 +45,4 @@ test('wrong settings and unknown groups are refused', async (t) => {
   for (const fields of [{ attempts: 0 }, { attempts: 101 }, { backoff: '1' }, { backoff: 86_401 }, { lookback: -1 }])
     t.like(await put(node, 'mail', fields), { error: { code: 'bad-request' } });
   t.is((await post(node, '/v1/groups/mail/retry', {})).status, 404);
-});
-
-testWithHistory('beside a node of 1.0.0-rc.4, groups work, and only what that node lacks is refused', async (t) => {
-  const folder = await buildRelease(RELEASES.find(({ version }) => version === '1.0.0-rc.4')!);
-  const { createNode } = await import(pathToFileURL(join(folder, 'dist/lib/index.js')).href);
-  const old: Node = await createNode({ port: 0, slots: 16 });
-  t.teardown(() => old.close({ drain: false }));
-  const node = await startNode(t, { slots: 16, seeds: [old.url] });
-  const owners = new Set<string>();
-  for (let i = 0; owners.size < 2 && i < 100; i++) {
-    const { node: owner } = await put(node, `g${i}`, { whenFull: 'refuse', lookback: 1 });
-    owners.add(owner);
-    t.is((await put(node, `g${i}`, { attempts: 2 })).error?.code, owner === old.id ? 'not-upgraded' : undefined);
-    t.like(await put(old, `g${i}`, {}), { whenFull: 'refuse' });
-    await node.publish(`mail:${i}`, i);
-    t.is((await post(old, `/v1/groups/g${i}/next`, {})).body.messages.at(-1).data, i);
-  }
-  t.is((await post(node, '/v1/groups/g0/retry', {})).body.error.code, 'not-upgraded');
 });

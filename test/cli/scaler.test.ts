@@ -11,7 +11,9 @@ import { run } from './running.js';
 async function fleetOf(t: { teardown(end: () => void): void }, limits: { min: number; max: number }) {
   const fleet = { neededForLoad: 1, nodes: 1, steps: [] as string[] };
   const server = createServer((_, response) => {
-    response.end(JSON.stringify({ wanted: { nodes: 3, load: { nodes: fleet.neededForLoad, why: 'a test' } } }));
+    response.end(
+      JSON.stringify({ nodes: [], wanted: { nodes: 3, load: { nodes: fleet.neededForLoad, why: 'a test' } } }),
+    );
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -8,7 +8,7 @@ import type { ClientCalls } from '../../lib/client/subscription.js';
 import type { WireMessage } from '../../lib/wire/messages.js';
 import type { History, HistoryOptions } from '../../lib/wire/queries.js';
 import { until } from './cluster.js';
-import { L1, L2, message, ScriptedClient } from './core/script.js';
+import { L1, L2, message } from './core/script.js';
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -140,26 +140,13 @@ test('of two edits of a message, the older one is ignored if it arrives last', a
   t.deepEqual(seen, ['ann 3', 'bob 1']);
 });
 
-test('the state is requested again after a temporary error, and an older node ends the subscription', async (t) => {
+test('the state is requested again after a temporary error, and any other error ends the subscription', async (t) => {
   const { room, requests } = await subscribe();
   const failed = new Promise<Error>((resolve) => room.on('error', resolve));
   requests.shift()!.answer(Promise.reject(new HalodError('timeout')));
   await until('the second request', () => requests.length > 0);
-  requests.shift()!.answer(Promise.reject(new HalodError('bad-position')));
-  t.like(await failed, { code: 'not-upgraded' });
-});
-
-test('a key or an edit is never sent to an older node, which would take it for an ordinary message', (t) => {
-  const s = new ScriptedClient().start();
-  const connection = s.accept();
-  const results = [s.publish('a', '1', undefined, { key: 'k' }), s.publish('b', '2', 'id', { replaces: 'x' })];
-  s.publish('c', '3');
-  s.flush();
-  for (const { outcome } of results) t.like(outcome, { error: { code: 'not-upgraded', retry: false } });
-  t.deepEqual(
-    s.takeSent(connection, 'publish').flatMap(({ messages }) => messages.map(({ data }) => data)),
-    ['3'],
-  );
+  requests.shift()!.answer(Promise.reject(new HalodError('forbidden')));
+  t.like(await failed, { code: 'forbidden' });
 });
 
 test('a deletion from the backlog leaves a newer value with the same id alone', async (t) => {

@@ -1,8 +1,7 @@
 /** Subscriptions to patterns, in the client and on an embedded node, with real nodes. */
 import test, { type ExecutionContext } from 'ava';
-import { WebSocketServer } from 'ws';
 import { type ClientOptions, connect, type Message, type PatternState } from '../../lib/client/index.js';
-import { createToken, type HalodError, type Node } from '../../lib/index.js';
+import { createToken, type Node } from '../../lib/index.js';
 import { startNode } from '../node/running.js';
 import { ClientTestCluster, until } from './cluster.js';
 
@@ -184,23 +183,6 @@ test('a bad pattern or position fails the subscription, and closing the client e
   await client.ready();
   await client.close();
   t.true((await waiting).done);
-});
-
-test('a node of an earlier release leads to `not-upgraded`', async (t) => {
-  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
-  t.teardown(() => server.close());
-  await new Promise((resolve) => server.on('listening', resolve));
-  const connected = { type: 'connected', node: 'a', url: '', user: '', next: [], spreadMs: 0 };
-  const error = { code: 'bad-channel', message: 'a channel must be a string of 1 to 255 bytes', retry: false };
-  server.on('connection', (socket) =>
-    socket.on('message', (frame) => {
-      const { ref } = JSON.parse(String(frame));
-      socket.send(JSON.stringify(ref === undefined ? connected : { type: 'error', ref, channel: '', error }));
-    }),
-  );
-  const client = clientOf(t, `127.0.0.1:${(server.address() as { port: number }).port}`);
-  const failure = await new Promise((resolve) => client.subscribe(ORDERS).on('error', resolve));
-  t.is((failure as HalodError).code, 'not-upgraded');
 });
 
 test.serial('a name with a star stays a name, and the client and the node each give one hint', async (t) => {

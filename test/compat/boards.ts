@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { until } from '../../bench/torture/harness/cluster.js';
-import * as currentLibrary from '../../lib/client/index.js';
+import type * as currentLibrary from '../../lib/client/index.js';
 import { call } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { readChannel, readState } from './stored.js';
@@ -24,15 +24,14 @@ interface Board extends Content {
   readonly views: (() => Content)[];
 }
 
-function view(client: currentLibrary.Client, channel: string, isCurrent: boolean): () => Content {
+function view(client: currentLibrary.Client, channel: string): () => Content {
   const notes: Content['notes'] = {};
   const subscription = client.subscribe(channel, { state: true, last: 1000 });
   subscription.on('message', ({ id, key, data }) => {
     if (key === undefined) notes[id] = id in notes ? 'repeated' : data;
   });
   subscription.on('edited', ({ id, data }) => {
-    // 1.0.0-rc.4 emits the edits of a message that was deleted while the state was loading
-    if (isCurrent || id in notes) notes[id] = data;
+    notes[id] = data;
   });
   subscription.on('deleted', ({ id }) => delete notes[id!]);
   subscription.on('gap', ({ reason }) => {
@@ -56,7 +55,7 @@ export class Boards {
     t.teardown(() => Promise.all([this.stop(), ...[...readers, ...writers].map((client) => client.close())]));
     for (let i = 0; i < BOARDS_PER_LIBRARY * writers.length; i++) {
       const channel = `board-${i}`;
-      const views = readers.map((reader, j) => view(reader, channel, libraries[j] === currentLibrary));
+      const views = readers.map((reader) => view(reader, channel));
       const board = { channel, state: {}, notes: {}, views };
       this.#boards.push(board);
       this.#writing.push(

@@ -2,9 +2,9 @@
 import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { VERSION } from '../../lib/base/version.js';
 import { FORMAT } from '../../lib/node/disk/header.js';
 import { readHeader } from '../../lib/node/disk/records.js';
-import { VERSION } from '../../lib/node/process/version.js';
 import { ROOT } from '../architecture/sources.js';
 import { testSingleNodes, testWithTar, untilRewritten } from './opening.js';
 import { RELEASES } from './releases.js';

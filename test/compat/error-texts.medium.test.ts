@@ -1,17 +1,16 @@
 /**
- * Released clients, commands and nodes decide by the wording of some errors. Each pattern here is one that a release
- * applies. If a test fails, restore the text; do not change the pattern.
+ * Clients and commands decide by the subcode of some errors, and by the wording of others. Each pattern here is one that
+ * 1.0.0 applies. If a test fails, restore the text; do not change the pattern.
  */
 import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
 import { plainError } from '../../lib/base/error-meanings.js';
-import { subcodeOf } from '../../lib/base/error-texts.js';
-import type { ErrorBody, ErrorSubcode } from '../../lib/base/errors.js';
+import type { ErrorBody } from '../../lib/base/errors.js';
 import { NO_CLUSTER } from '../../lib/core/clients/reachability.js';
 import { MOVED_IN_DOUBT } from '../../lib/core/log/append.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
 import { TestCluster } from '../core/cluster.js';
-import { call, post, type Reply, TestSocket, until } from '../node/running.js';
+import { post, type Reply, TestSocket, until } from '../node/running.js';
 
 const apiKey = 'k'.repeat(32);
 const tokenSecret = 's'.repeat(32);
@@ -35,13 +34,8 @@ function tokenExpiringIn(seconds: number): Promise<string> {
   return new SignJWT(claims).setProtectedHeader({ alg: 'HS256' }).sign(Buffer.from(tokenSecret));
 }
 
-/** Also checks that today's clients find the subcode in the same error from a node that sends none. */
-function hasSubcode(t: ExecutionContext, { code, message, subcode }: ErrorBody, expected?: ErrorSubcode): void {
-  t.deepEqual([subcode, subcodeOf({ code, message })], [expected, expected]);
-}
-
 for (const callback of ['authenticate', 'authorize', 'onPublish'] as const) {
-  test(`a timeout of \`${callback}\` begins with "the application"`, async (t) => {
+  test(`a timeout of \`${callback}\` has the subcode \`app-timeout\``, async (t) => {
     const node = await start(t, {
       authenticate: () => ({ user: 'ann' }),
       authorize: () => true,
@@ -49,22 +43,20 @@ for (const callback of ['authenticate', 'authorize', 'onPublish'] as const) {
     });
     const error = await errorOf(post(node, '/v1/publish', MESSAGE));
     t.is(error.code, 'timeout');
-    t.regex(error.message, /^the application /);
-    hasSubcode(t, error, 'app-timeout');
+    t.is(error.subcode, 'app-timeout');
   });
 }
 
-test('a timeout after which the message may be stored does not begin with "the application"', (t) => {
-  hasSubcode(t, plainError('timeout').toBody(), undefined);
+test('a timeout after which the message may be stored has no subcode', (t) => {
+  t.is(plainError('timeout').toBody().subcode, undefined);
 });
 
-test('a call that only apps may make says "needs the API key"', async (t) => {
+test('a call that only apps may make has the subcode `needs-api-key`', async (t) => {
   const node = await start(t, { apiKey });
   for (const path of ['/v1/publish', '/v1/kick']) {
     const error = await errorOf(post(node, path, MESSAGE));
-    t.regex(error.message, /needs the API key/);
     t.regex(error.message, LACKS_KEY);
-    hasSubcode(t, error, 'needs-api-key');
+    t.is(error.subcode, 'needs-api-key');
   }
 });
 
@@ -80,18 +72,16 @@ test('an error that may be due to a wrong or missing API key says "API key"', as
   ]) {
     const error = await errorOf(post(await start(t, { apiKey, ...options }), '/v1/publish', MESSAGE, WRONG_KEY));
     t.regex(error.message, /API key/);
-    hasSubcode(t, error, undefined);
+    t.is(error.subcode, undefined);
   }
   const missing = await errorOf(post(await start(t, { apiKey, tokenSecret }), '/v1/publish', MESSAGE));
   t.regex(missing.message, LACKS_KEY);
 });
 
-test('a publish under another login says "login of another user", and not "API key"', async (t) => {
+test('a publish under another login has the subcode `other-user`', async (t) => {
   const node = await start(t, { apiKey, authenticate: () => ({ user: 'bob' }) });
   const error = await errorOf(post(node, '/v1/publish?author=ann', MESSAGE));
-  t.regex(error.message, /login of another user/);
-  t.notRegex(error.message, /API key/);
-  hasSubcode(t, error, 'other-user');
+  t.is(error.subcode, 'other-user');
 });
 
 test('the refusal of an expired token says "expired", and not "API key"', async (t) => {
@@ -123,12 +113,9 @@ test('a node that is starting or cut off speaks of "its cluster"', (t) => {
     t.regex(message, /(joined|nodes of) its cluster/);
 });
 
-test('the errors for an unknown path, group and field keep their beginnings', async (t) => {
-  const node = await start(t);
-  const put = { method: 'PUT', body: '{"match":"*","later":1}', headers: { 'content-type': 'application/json' } };
-  t.regex((await errorOf(call(node, '/v1/later'))).message, /^there is nothing at/);
-  t.regex((await errorOf(post(node, '/v1/groups/mail/renew', { receipt: 'r.1' }))).message, /^there is no group/);
-  t.regex((await errorOf(call(node, '/v1/groups/mail', put))).message, /^unknown field "later"/);
+test('a renewal for an unknown group says "there is no group"', async (t) => {
+  const error = await errorOf(post(await start(t), '/v1/groups/mail/renew', { receipt: 'r.1' }));
+  t.regex(error.message, /^there is no group/);
 });
 
 test('between nodes, a `moved` after which the message may be stored keeps its whole text', (t) => {

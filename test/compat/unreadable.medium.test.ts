@@ -6,12 +6,12 @@ import { appendFile, lstat, readFile, rm, symlink, writeFile } from 'node:fs/pro
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { VERSION } from '../../lib/base/version.js';
 import { journalFilesIn } from '../../lib/node/disk/directory.js';
-import { FORMAT, LARGE_FORMAT } from '../../lib/node/disk/header.js';
+import { FORMAT } from '../../lib/node/disk/header.js';
 import { lockDirectory } from '../../lib/node/disk/lock.js';
 import { frameOf, readHeader } from '../../lib/node/disk/records.js';
 import { loadIdentity } from '../../lib/node/peers/identity.js';
-import { VERSION } from '../../lib/node/process/version.js';
 import { run } from '../cli/running.js';
 import { testOnUnix } from '../needs.js';
 import { startNode, until } from '../node/running.js';
@@ -42,7 +42,7 @@ function laterHistory(fields: object): Buffer {
   return Buffer.concat([frameOf(Buffer.from(JSON.stringify(header))), frameOf(Buffer.from('unknown'))]);
 }
 
-const BOTH_VERSIONS = `written by halod 7.1.0 in format ${LARGE_FORMAT + 1}, and this is halod ${VERSION}, which reads formats 1 to ${LARGE_FORMAT}`;
+const BOTH_VERSIONS = `written by halod 7.1.0 in format ${FORMAT + 1}, and this is halod ${VERSION}, which reads formats 1 to ${FORMAT}`;
 
 const ENDINGS = {
   'a record that was cut off': frameOf(Buffer.from('a record')).subarray(0, 15),
@@ -130,7 +130,7 @@ test('text files keep their meaning if an editor on Windows has saved them', asy
   }
 });
 
-for (const fields of [{ format: LARGE_FORMAT + 1 }, { format: 1, records: LARGE_FORMAT + 1 }]) {
+for (const fields of [{ format: FORMAT + 1 }, { format: 1, records: FORMAT + 1 }]) {
   test(`a directory with ${JSON.stringify(fields)} is refused with both versions, and stays as it is`, async (t) => {
     const data = await usedFolder(t);
     await writeFile(join(data, 'history-000002.log'), laterHistory(fields));
@@ -143,7 +143,7 @@ for (const fields of [{ format: LARGE_FORMAT + 1 }, { format: 1, records: LARGE_
 
 test('restore refuses a later backup, and a later directory, with both versions and without changing it', async (t) => {
   const [used, later] = [await usedFolder(t), await emptyFolder(t)];
-  await writeFile(join(later, FIRST_FILE), laterHistory({ format: LARGE_FORMAT + 1 }));
+  await writeFile(join(later, FIRST_FILE), laterHistory({ format: FORMAT + 1 }));
   for (const [from, to] of [
     [later, used],
     [used, later],

@@ -1,6 +1,5 @@
 /** Three nodes with `--data` are upgraded from the last release, one by one, under load and with clients of both releases. */
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
 import { verdictFigures } from '../../bench/torture/harness/check.js';
@@ -8,15 +7,15 @@ import { type TortureCluster, until } from '../../bench/torture/harness/cluster.
 import type { TortureNode } from '../../bench/torture/harness/node-process.js';
 import type { TortureTestbed } from '../../bench/torture/harness/testbed.js';
 import { mixedPublishers, mixedReaders, rooms } from '../../bench/torture/users.js';
+import { VERSION } from '../../lib/base/version.js';
 import * as currentLibrary from '../../lib/client/index.js';
-import { VERSION } from '../../lib/node/process/version.js';
 import { run } from '../cli/running.js';
 import { call, post, startNode } from '../node/running.js';
 import { openTestbed, PATIENCE_MS } from '../process/started.js';
 import { SeededRandom } from '../sim/world-random.js';
 import { Boards } from './boards.js';
 import { testWithHistory } from './history.js';
-import { buildRelease, LAST_RELEASE } from './releases.js';
+import { buildRelease, LAST_RELEASE, loadRelease } from './releases.js';
 import { emptyFolder, readChannel } from './stored.js';
 
 type Library = typeof currentLibrary;
@@ -139,9 +138,7 @@ async function startLoad(t: ExecutionContext, testbed: TortureTestbed): Promise<
   const seed = Date.now() % 1_000_000;
   t.log(`seed ${seed}`);
   const random = new SeededRandom(seed);
-  // earlier releases have no protocol for Centrifugo's clients
-  const readers = mixedReaders(28, ROOMS, random).filter(({ transport }) => !transport.startsWith('centrifugo'));
-  await testbed.addClients({ name: 'readers', readers });
+  await testbed.addClients({ name: 'readers', readers: mixedReaders(28, ROOMS, random) });
   const publishers = mixedPublishers(6, MESSAGES_PER_SECOND, ROOMS, random);
   await (await testbed.addClients({ name: 'publishers', publishers })).startPublishing();
 }
@@ -169,8 +166,7 @@ const { commit, version } = LAST_RELEASE;
 testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade from ${commit}, or back`, async (t) => {
   t.timeout(600_000);
   const release = await buildRelease(LAST_RELEASE);
-  const oldLibrary: Library = await import(pathToFileURL(join(release, 'dist/lib/client/index.js')).href);
-  const libraries = [oldLibrary, currentLibrary];
+  const libraries = [await loadRelease<Library>(LAST_RELEASE, 'client/index.js'), currentLibrary];
   const testbed = await openTestbed(t, { nodes: 0, network: 'loopback', onDisk: true, options: OPTIONS });
   const { cluster } = testbed;
   for (const name of NAMES) await cluster.start(name, ['--port', String(await freePort())], release);

@@ -7,7 +7,6 @@ import { Handover } from '../../lib/core/log/replication/handover.js';
 import { ChannelStore } from '../../lib/core/log/storage/store.js';
 import { Slices } from '../../lib/core/runtime/slices.js';
 import type { NodeId } from '../../lib/wire/ids.js';
-import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
 import { HEALTHY_PEERS } from './log/healthy-peers.js';
 
 test('a joining node waits for every live member, also before it has adopted a table with them', (t) => {
@@ -26,7 +25,7 @@ test('a joining node waits for every live member, also before it has adopted a t
   handover.prepare(buildTable({ slots: 16, copies: 3, loadTolerance: 0 }, members), 0);
   for (const id of [a, b]) {
     t.false(handover.isPrepared);
-    const peer = copies.connect(id, 1, WIRE_VERSIONS.wire, 0);
+    const peer = copies.connect(id, 1, 0);
     handover.fetchMissing(0);
     for (const message of peer.takeMessages())
       if (message.type === 'ask') handover.onInventory(id, message.request, []);

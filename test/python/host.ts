@@ -2,15 +2,15 @@
  * Runs the nodes of all Python tests in one process, which is much cheaper than a process for each. A test connects, sends
  * `[name, ...arguments]` as a line of JSON, and reads the result. What it has started lasts until it disconnects.
  */
+
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { writeCertificate } from '../../bench/harness/credentials.js';
 import type { GivenOptions } from '../../lib/config/options.js';
-import { buildRelease, isInCheckout, LAST_RELEASE, RELEASES } from '../compat/releases.js';
+import type * as entry from '../../lib/index.js';
+import { isInCheckout, LAST_RELEASE, loadRelease } from '../compat/releases.js';
 import { emptyFolder } from '../compat/stored.js';
 import { startCluster, startNode } from '../node/running.js';
 import { startWithGap } from '../node/services/groups/group-with-gap.js';
@@ -25,9 +25,8 @@ const CALLS: Record<string, (t: ExecutionContext, ...args: never[]) => Promise<u
     return [(await startNode(t, { tlsCert: cert, tlsKey: key })).url, cert];
   },
   'last-release': async () => (isInCheckout(LAST_RELEASE) ? LAST_RELEASE.commit : null),
-  'released-node': async (t, wanted: string) => {
-    const folder = await buildRelease(RELEASES.findLast(({ version }) => version === wanted)!);
-    const { createNode } = await import(pathToFileURL(join(folder, 'dist/lib/index.js')).href);
+  'released-node': async (t) => {
+    const { createNode } = await loadRelease<typeof entry>(LAST_RELEASE, 'index.js');
     const node = await createNode({ port: 0 });
     t.teardown(() => node.close({ drain: false }));
     return node.url;

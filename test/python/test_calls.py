@@ -59,15 +59,14 @@ def test_history_reads_on_where_large_messages_fill_a_page(host, connect):
         assert [n for n, _ in data(client.history("a", **query))] == list(expected)
 
 
-def test_without_an_answer_history_raises_an_error_that_is_also_that_of_the_network(unused, dead_url, connect, monkeypatch):
+def test_without_an_answer_history_raises_unreachable_with_the_error_of_the_network_as_its_cause(unused, dead_url, connect, monkeypatch):
     down = raised(connect(dead_url).history, "a")
     unused.listen()
     monkeypatch.setattr("halod._calls.ANSWER_MAX_S", 2)
     paused = raised(connect(dead_url).history, "a")
-    for error, kind in (down, URLError), (pickle.loads(pickle.dumps(down)), URLError), (paused, socket.timeout):
+    for error, kind in (down, URLError), (paused, socket.timeout):
         assert (error.code, error.retry) == ("unreachable", True)
-        assert isinstance(error, kind) and str(error).endswith("(unreachable)")
-    assert isinstance(down.reason, OSError)
+        assert isinstance(error.__cause__, kind) and str(error).endswith("(unreachable)")
 
 
 def test_an_error_and_a_used_client_can_be_pickled(url):

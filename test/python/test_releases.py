@@ -1,4 +1,4 @@
-"""The wheel, the manual, earlier releases, and other ways to install."""
+"""The wheel, the manual, the last release, and other ways to install."""
 
 import importlib.metadata
 import json
@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from halod import Halod
+from packaging.version import Version
 
 from running import ROOT, SECRET, add_jobs, raised
 
@@ -62,13 +63,13 @@ def test_it_works_with_a_copy_of_the_single_file_in_the_oldest_python_without_ht
     check(command=(os.environ.get("OLDEST_PYTHON", sys.executable), "-S"), PYTHONPATH=tmp_path)
 
 
-def test_it_works_with_a_node_of_rc_1_which_only_takes_get(last_release, host, python):
-    assert python(RELEASED_PROGRAM, host("released-node", "1.0.0-rc.1")).ended() == ITS_OUTPUT
+def test_it_works_with_a_node_of_the_last_release(last_release, host, python):
+    assert python(RELEASED_PROGRAM, host("released-node")).ended() == ITS_OUTPUT
 
 
 def test_the_wheel_has_the_version_the_licence_and_a_description():
     wheel = importlib.metadata.distribution("halod")
-    assert wheel.version == json.loads((ROOT / "package.json").read_text())["version"].replace("-rc.", "rc")
+    assert Version(wheel.version) == Version(json.loads((ROOT / "package.json").read_text())["version"])
     assert wheel.read_text("licenses/LICENSE") == (ROOT / "LICENSE").read_text()
     assert "AsyncHalod" in wheel.metadata["Description"]
 

@@ -10,7 +10,7 @@ from ._errors import HalodError
 
 # The further keyword arguments of each call that a node understands.
 PUBLISH_FIELDS = {"ageMs", "as", "encoding", "end", "ifAbsent", "keep", "key", "publisher", "replaces", "seq", "while"}
-_COMMON_PARAMETERS = {"age", "from", "relay", "token", "user"}
+_COMMON_PARAMETERS = {"age", "client", "from", "relay", "token", "user"}
 HISTORY_PARAMETERS = {"after", "before", "last", "limit", *_COMMON_PARAMETERS}
 SUBSCRIBE_PARAMETERS = {"moves", "presence", *_COMMON_PARAMETERS}
 
@@ -19,7 +19,7 @@ URL_RULE = "an address must begin with http:// or https://, and several addresse
 
 
 def warn_of_unknown(method: str, keywords: Iterable[str], known: set[str]) -> None:
-    """It only warns, because earlier releases accepted any keyword, and a newer node may know more of them."""
+    """It only warns, because a newer node may know more keywords."""
     for name in sorted(set(keywords) - known):
         text = f"{method}() got an unknown keyword argument {name!r}"
         if name.rstrip("_") in known:

@@ -23,9 +23,7 @@ class Batch:
     def __init__(self, link: GroupLink, content: Any) -> None:
         self._link, self._lease = link, content["lease"]
         self.receipt, self.messages, self.gaps = content["receipt"], content["messages"], content.get("gaps", [])
-        # older nodes neither count attempts nor renew
-        self._is_renewable = "attempts" in content
-        self.attempts = content.get("attempts", [1] * len(self.messages))
+        self.attempts = content["attempts"]
         self.outcomes: dict[str, list[int]] = {"done": [], "failed": [], "returned": []}
         self.loss: HalodError | None = None
         self._renewed_at = time.monotonic()
@@ -41,9 +39,7 @@ class Batch:
     def tick(self, now: float, was_blocked: bool) -> None:
         if was_blocked:
             self.held_until = max(self.held_until, now + self._lease / 4)
-        if not self._is_renewable and now > self._renewed_at + 0.9 * self._lease:
-            self.loss = HalodError("timeout", "the handler is too slow for its lease, and the nodes are too old to renew it")
-        if self.loss or not self._is_renewable:
+        if self.loss:
             return
         if self._reported < self.settled < len(self.messages) and now >= self._report_at:
             self._report_at = math.inf

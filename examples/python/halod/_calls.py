@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Literal, cast
 from urllib.parse import quote, urlencode
 
-from ._errors import BROKEN, HalodError, gap_error, is_timeout, unreachable
+from ._errors import BROKEN, HalodError, gap_error, is_timeout
 from ._nodes import HEDGE_S, SUSPECT_S, Nodes, body_of
 from ._reader import is_word, split_position
 from ._retries import Backoff, RetryLog
@@ -106,4 +106,4 @@ async def try_each_node(nodes: Nodes, what: str, ask: Callable[[str, bool], Awai
             elif isinstance(error, HalodError):
                 raise
             else:
-                raise unreachable(error) from error
+                raise HalodError("unreachable", str(error), retry=True) from error

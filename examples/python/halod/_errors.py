@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import socket
 from http.client import HTTPException
-from typing import Any, cast
+from typing import Any
 
 # What the network, or a proxy that answers in place of a node, may raise.
 BROKEN = (OSError, HTTPException, json.JSONDecodeError, UnicodeDecodeError)
@@ -38,18 +38,6 @@ def error_of(body: Any) -> HalodError:
 def gap_error(channel: str, reason: str, position: str | None = None) -> HalodError:
     text = f"messages of {channel!r} are missing, for the reason {reason!r}; pass on_gap to continue after such a gap"
     return HalodError("gap", text, position=position)
-
-
-def unreachable(cause: Exception) -> HalodError:
-    """The error is also an instance of its cause's class, such as URLError, which programs for 1.0.0-rc.3 catch."""
-    methods = {"__str__": Exception.__str__, "__reduce__": lambda _: (unreachable, (cause,))}
-    both: Any = type("HalodError", (type(cause), HalodError), methods)
-    error = both.__new__(both)
-    vars(error).update(vars(cause))
-    if isinstance(cause, OSError):
-        error.errno, error.strerror = cause.errno, cause.strerror
-    HalodError.__init__(error, "unreachable", str(cause), retry=True)
-    return cast(HalodError, error)
 
 
 def is_timeout(error: Exception) -> bool:

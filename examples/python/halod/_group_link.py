@@ -25,7 +25,7 @@ _REPORT_AFTER_S = 8
 
 
 class GroupLink:
-    """A worker's HTTP calls. It leaves out what an older node would refuse."""
+    """A worker's HTTP calls."""
 
     def __init__(self, nodes: Nodes, name: str, report: Callable[[Exception], object]) -> None:
         self._nodes, self._path, self._report = nodes, f"/v1/groups/{quote(name, safe='')}", report
@@ -33,13 +33,13 @@ class GroupLink:
         # a new group begins at this time: the start of the worker, or before the last call that found the group
         self._new_group_begins_at = time.monotonic()
 
-    def call(self, action: str, body: dict[str, Any], looks_back: bool = True) -> Any:
+    def call(self, action: str, body: dict[str, Any]) -> Any:
         url, silences = self._nodes.urls[0], self._silences.get(action, 0)
         if silences and "wait" in body:
             body = {**body, "wait": 0}
         timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2 ** max(0, silences - 2), FAILOVER_S)
         began_at, fields = time.monotonic(), body
-        if not action and looks_back:
+        if not action:
             fields = {**body, "lookback": began_at - self._new_group_begins_at}
         try:
             answer = complete(self._nodes.call("POST" if action else "PUT", url + self._path + action, timeout, fields))
@@ -55,18 +55,6 @@ class GroupLink:
             failure = HalodError("unreachable", reason, retry=True)
         except HalodError as error:
             self._silences[action], failure = 0, error
-        if action == "/next" and str(failure).startswith('unknown field "id"'):
-            return self.call(action, {"limit": min(body["limit"], body["concurrency"]), "wait": body["wait"]})
-        if looks_back and str(failure).startswith('unknown field "lookback"'):
-            return self.call(action, body, looks_back=False)
-        if str(failure).startswith(('unknown field "attempts"', 'unknown field "backoff"')):
-            failure = HalodError("not-upgraded", "a node runs a release without attempts and backoff; upgrade it")
-        if str(failure).startswith('unknown field "whenFull"'):
-            if body["whenFull"] == "drop":
-                return self.call(action, {key: value for key, value in body.items() if key != "whenFull"})
-            failure = HalodError("not-upgraded", "a node runs a release without when_full; upgrade it")
-        if action == "/renew" and failure.code == "not-found" and not str(failure).startswith("there is no group"):
-            failure = HalodError("unavailable", f"the node at {url} is too old to renew", retry=True)
         # the address has worked for the group's creation, so a proxy's refusal may pass, such as a 404 during a deployment
         if action and failure.code == "http":
             failure.retry = True

@@ -59,14 +59,6 @@ class Reader:
             return urlencode([*query, ("after", self._whole), *(("channel", name) for name in self._named)]), None
         return urlencode(query), {"channels": [{"channel": c, "after": after} for c, after in self._positions.items()]}
 
-    def fall_back(self) -> bool:
-        """Nodes of 1.0.0-rc.1 only take GET, which has one start for all channels. Returns whether that is enough."""
-        starts = set(self._positions.values()) or {self._start}
-        if self._whole is not None or len(starts) > 1:
-            return False
-        self._whole = starts.pop()
-        return True
-
     def begin_stream(self) -> None:
         self._held: deque[Event] = deque()
         # channels that are read from the oldest or the newest few messages, and so miss nothing before the first

@@ -30,8 +30,8 @@ importlib.import_module(sys.argv[2]).serve_renewals()
 class Renewer:
     """A child process that renews leases, because no thread can while a handler holds the global interpreter lock.
 
-    It keeps a batch for the group's lease, which is how long 1.0.0-rc.3 gave a handler. It ends with the worker, so a dead
-    worker's jobs still move on after `LEASE_S`.
+    It keeps a batch for the group's lease. It ends with the worker, so a dead worker's jobs still
+    move on after `LEASE_S`.
     """
 
     def __init__(self, nodes: Nodes, name: str, group_lease: float) -> None:

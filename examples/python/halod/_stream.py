@@ -12,7 +12,7 @@ from ._nodes import SUSPECT_S, Nodes
 from ._runtime import Answer, Runtime, wait_unless_stopped
 from ._wire import Event, EventParser
 
-# Earlier releases send few heartbeats, and a proxy may drop them, so silence alone replaces a stream only this often.
+# A proxy may drop heartbeats, so silence alone replaces a stream only this often.
 _REPLACE_EVERY_S = 60
 
 
@@ -30,7 +30,7 @@ class Liveness:
             try:
                 await self._nodes.greet(url, self._is_stopped)
             except (HalodError, ValueError) as answer:
-                # an old node or a proxy may not know the greeting
+                # a proxy may not know the greeting
                 if getattr(answer, "retry", False):
                     raise
         elif is_open:

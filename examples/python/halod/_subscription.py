@@ -87,7 +87,7 @@ class Subscription:
             self._on_failure(HalodError("unreachable", str(error), retry=True))
         except HalodError as error:
             has_expired = self._stream and error.code == "unauthorized" and callable(self._nodes.key)
-            if not (error.retry or has_expired or (error.code == "method-not-allowed" and self._reader.fall_back())):
+            if not (error.retry or has_expired):
                 raise
             self._on_failure(error)
 

@@ -111,7 +111,7 @@ class ChannelWriter:
         try:
             await publish_message(self._nodes, {**self._fields, **fields}, _PATIENCE_S)
         except HalodError as error:
-            if not (error.code in ("too-large", "not-upgraded") and isinstance(chunk, (str, bytes)) and len(chunk) > 1):
+            if not (error.code == "too-large" and isinstance(chunk, (str, bytes)) and len(chunk) > 1):
                 raise
             await self._send(chunk[: len(chunk) // 2])
             await self._send(chunk[len(chunk) // 2 :])

@@ -31,13 +31,12 @@ export interface AnswerStarted {
   readonly parts: number;
   /** The id of the message before that one. */
   readonly parent?: string | undefined;
-  /** How many segments hold only the prompt. 1.0.0-rc.5 does not send it. */
+  /** How many segments hold only the prompt. Old stored events lack it. */
   readonly promptSegments?: number;
 }
 
 /**
- * `settled` means that an answer has ended in any way. It is missing if the server has died, or if an answer of 1.0.0-rc.5
- * has failed. After `forgotten`, pages no longer catch up on earlier answers.
+ * `settled` means that an answer has ended in any way. It is missing if the server has died. After `forgotten`, pages no longer catch up on earlier answers.
  */
 export type ChatEvent =
   | AnswerStarted

@@ -48,7 +48,7 @@ export class NodePublisher implements StreamPublisher {
 
   async publish(channel: string, message: string): Promise<void> {
     const values = new ValueChannel<unknown>(this.#node, channel);
-    // a chunk may end in the middle of an emoji, which only its JSON preserves; subscribers of earlier releases ignore the JSON
+    // a chunk may end in the middle of an emoji, which only its JSON preserves
     const exact = hasLoneSurrogate(message) ? [{ json: JSON.stringify(message) }] : [];
     await Promise.all([...exact, message].map((value) => values.send(value)));
   }

@@ -15,7 +15,7 @@ export interface ServersPorts {
   onStopped(): void;
 }
 
-// A server's id (`uid`) consists of its node's id, `ClusterNodes.run` (missing in earlier releases), and a random part.
+// A server's id (`uid`) consists of its node's id, `ClusterNodes.run`, and a random part.
 const NODE_ID_LENGTH = 20;
 const RANDOM_LENGTH = 16;
 

@@ -40,7 +40,7 @@ function packingEffect(value: unknown, depth = 0): number {
 
 /**
  * Prepares a message for other servers. If MessagePack would change its text, the message gets an exact copy of itself as one
- * more field, which servers with an earlier release ignore.
+ * more field.
  * @param isJson converts values as JSON would, so that the clients of all servers get the same JSON
  * @throws Error if the message contains itself, or cannot be converted to JSON
  */

@@ -3,10 +3,11 @@
  * nodes. So a backup is complete if fewer than `acks` nodes are missing, and if all nodes have the same slot table
  * before and after they are read.
  */
+import type { ClusterInfo, NodeInfo } from '../../core/cluster/cluster-info.js';
 import { isLive } from '../../core/cluster/membership/types.js';
 import type { BackupSource, LackingNode } from '../../node/disk/backup-file.js';
 import { CommandError } from '../failure.js';
-import { type ClusterAnswer, type ClusterNode, getCluster, type NodeTarget, nodeUrl } from '../request.js';
+import { getCluster, type NodeTarget, nodeUrl } from '../request.js';
 import { getClusterOf, type MemberTarget, openBackupOf } from './member-requests.js';
 
 export interface ReachedNode {
@@ -14,14 +15,14 @@ export interface ReachedNode {
   /** The address at which the node answered, and the credentials for it. */
   readonly target: MemberTarget;
   /** The cluster as this node sees it. */
-  readonly view: ClusterAnswer;
-  /** What the node says about itself at the start of its backup. Null for a release before 1.0.0-rc.4. */
-  readonly source: BackupSource | null;
+  readonly view: ClusterInfo;
+  /** What the node says about itself at the start of its backup. */
+  readonly source: BackupSource;
 }
 
 export interface Survey {
   /** The answer of the node that the command line names. */
-  readonly cluster: ClusterAnswer;
+  readonly cluster: ClusterInfo;
   readonly reached: readonly ReachedNode[];
   readonly lacks: readonly LackingNode[];
   /** Why acknowledged messages may be missing from the reached nodes; null if none are. */
@@ -48,7 +49,7 @@ export async function survey(target: NodeTarget & { readonly partial?: true }): 
   const reached = results.filter((result) => 'view' in result);
   const missing = results.filter((result) => 'reason' in result);
   // former members that failed together, and may have held every copy of a message
-  const lost = new Map(reached.flatMap(({ source }) => source?.lost ?? []).map((node) => [node.id, node]));
+  const lost = new Map(reached.flatMap(({ source }) => source.lost).map((node) => [node.id, node]));
   const whyIncomplete =
     lost.size > 0 ? 'the cluster has lost nodes for good' : findIncompleteness(cluster, reached, missing);
   const isSettled = members.every(({ state }) => state === 'alive' || state === 'failed');
@@ -57,7 +58,7 @@ export async function survey(target: NodeTarget & { readonly partial?: true }): 
 
 /** Tries each URL, and checks the id in the answer, because a load balancer may lead to another node. */
 async function reach(
-  { id, url }: ClusterNode,
+  { id, url }: NodeInfo,
   urls: readonly string[],
   base: Omit<MemberTarget, 'id'>,
 ): Promise<ReachedNode | LackingNode> {
@@ -83,7 +84,7 @@ export function whyUnreadable(error: unknown): string {
 }
 
 function findIncompleteness(
-  cluster: ClusterAnswer,
+  cluster: ClusterInfo,
   reached: readonly ReachedNode[],
   missing: readonly LackingNode[],
 ): string | null {
@@ -97,17 +98,17 @@ function findIncompleteness(
 }
 
 /** The fewest nodes that may hold an acknowledged message. */
-function holdersMin({ nodes, acks = 1 }: ClusterAnswer, reached: readonly ReachedNode[]): number {
+function holdersMin({ nodes, acks }: ClusterInfo, reached: readonly ReachedNode[]): number {
   const machines = new Set(nodes.filter(({ state }) => state !== 'left' && state !== 'joining').map(({ url }) => url));
-  const policies = reached.map(({ source }) => source?.whenShort ?? 'auto');
+  const policies = reached.map(({ source }) => source.whenShort);
   // with `--when-short accept`, or `auto` in a cluster of one or two, a node acknowledges while fewer than `acks` nodes are up
   const mayAckAlone = policies.includes('accept') || (policies.includes('auto') && machines.size <= 2);
   return mayAckAlone ? 1 : acks;
 }
 
-function haveSameOwners(a: ClusterAnswer, b: ClusterAnswer): boolean {
-  const processesOf = ({ nodes }: ClusterAnswer): string =>
-    nodes.flatMap(({ id, generation, boot, slots }) => (slots > 0 ? [`${id} ${generation ?? boot}`] : [])).join();
+function haveSameOwners(a: ClusterInfo, b: ClusterInfo): boolean {
+  const processesOf = ({ nodes }: ClusterInfo): string =>
+    nodes.flatMap(({ id, generation, slots }) => (slots > 0 ? [`${id} ${generation}`] : [])).join();
   return a.iteration === b.iteration && processesOf(a) === processesOf(b);
 }
 

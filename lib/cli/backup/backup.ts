@@ -13,7 +13,6 @@ import { joinRevocations } from '../../node/access/auth/revocation-file.js';
 import { type EndMark, endMarkOf, type LackingNode } from '../../node/disk/backup-file.js';
 import { replaceFile, syncDirectory } from '../../node/disk/directory.js';
 import { headerOf } from '../../node/disk/header.js';
-import { Format1Converter } from '../../node/disk/legacy.js';
 import { frameOf } from '../../node/disk/records.js';
 import type { Slot } from '../../wire/ids.js';
 import { CommandError, UsageError } from '../failure.js';
@@ -97,11 +96,8 @@ async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
 
 /** @throws CommandError if messages may be missing and `--partial` is not set; the file then has no end mark */
 async function writeBackup(found: Survey, { partial }: BackupOptions, write: Write): Promise<EndMark> {
-  const { cluster } = found;
-  const hasLargeMessages = found.reached.some(({ source }) => source?.hasLargeMessages);
-  await write(headerOf({ ...cluster, hasLargeMessages }));
-  const converter = new Format1Converter();
-  const endMarks = new Map<string, EndMark | null>();
+  await write(headerOf(found.cluster));
+  const endMarks = new Map<string, EndMark>();
   const unread = new Map<string, LackingNode>();
   const merger = new BackupMerger();
   for (const { node, includes } of readsOf(found)) {
@@ -110,7 +106,7 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
       if (newParts.length > 0) await write(newParts);
     };
     try {
-      endMarks.set(node.id, await copyNode(node, writeNew, converter));
+      endMarks.set(node.id, await copyNode(node, writeNew));
     } catch (error) {
       unread.set(node.id, { id: node.id, url: node.target.node, reason: whyUnreadable(error) });
       if (!partial) break;
@@ -121,14 +117,11 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
   if (whyIncomplete === null && (await hasChanged(found))) whyIncomplete = 'the members changed meanwhile';
   if (whyIncomplete !== null && !partial) throw incompleteError(whyIncomplete, lacks);
   if (endMarks.size === 0) throw new CommandError('unreachable', lacks.map(describe).join('\n'), { retry: true });
-  // nodes of older releases send no end mark, so only these of their options are known
-  const knownOptions = { copies: cluster.copies, ...(cluster.acks !== undefined && { acks: cluster.acks }) };
-  const revocationLists = [...endMarks.values()].flatMap((end) => (end?.revocations ? [end.revocations] : []));
   const end = {
     lacks,
     isWhole: whyIncomplete === null,
-    options: [...endMarks.values()].map((end) => end?.options[0] ?? knownOptions),
-    revocations: revocationLists.length === 0 ? null : joinRevocations(revocationLists),
+    options: [...endMarks.values()].flatMap((end) => end.options),
+    revocations: joinRevocations([...endMarks.values()].map((end) => end.revocations!)),
   };
   await write(endMarkOf(end));
   return end;
@@ -142,17 +135,14 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
  */
 function readsOf({ cluster: { nodes, owners }, reached }: Survey): NodeRead[] {
   const ofOwners = reached.map((node) => ({ node, includes: (slot: Slot) => nodes[owners[slot]!]?.id === node.id }));
-  const whole = [...reached.filter(({ source }) => source?.isHandingOver), ...reached].map((node) => ({ node }));
+  const whole = [...reached.filter(({ source }) => source.isHandingOver), ...reached].map((node) => ({ node }));
   return reached.length === 1 ? whole : [...ofOwners, ...whole];
 }
 
-async function copyNode(node: ReachedNode, write: Write, converter: Format1Converter): Promise<EndMark | null> {
-  const { backup, source } = await openBackupOf(node.target);
+async function copyNode(node: ReachedNode, write: Write): Promise<EndMark> {
+  const { backup } = await openBackupOf(node.target);
   try {
-    if (source?.id !== node.source?.id) throw new CommandError('unreachable', 'another node answers at its address');
-    if (source?.hasLargeMessages !== node.source?.hasLargeMessages)
-      throw new CommandError('incomplete', 'it has just received its first message above 64 KiB');
-    return await backup.copy(write, converter);
+    return await backup.copy(write);
   } finally {
     backup.close();
   }

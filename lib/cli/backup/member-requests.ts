@@ -2,9 +2,10 @@
  * Requests for one particular member. A new connection to a URL that workers of `node:cluster` share reaches any of
  * them, so a request is repeated until the right one answers.
  */
+import type { ClusterInfo } from '../../core/cluster/cluster-info.js';
 import type { BackupSource } from '../../node/disk/backup-file.js';
 import { CommandError } from '../failure.js';
-import { type ClusterAnswer, getCluster, type NodeTarget } from '../request.js';
+import { getCluster, type NodeTarget } from '../request.js';
 import { NodeBackup } from './node-backup.js';
 
 /** If connections are spread at random, this many tries miss a worker with a probability below e^-20. */
@@ -16,21 +17,21 @@ export interface MemberTarget extends NodeTarget {
   readonly countAtUrl: number;
 }
 
-export function getClusterOf(member: MemberTarget): Promise<ClusterAnswer> {
+export function getClusterOf(member: MemberTarget): Promise<ClusterInfo> {
   return untilReached(member, async (target) => {
     const view = await getCluster(target);
     return view.self === member.id ? view : null;
   });
 }
 
-/** The caller must close the backup. `source` is null for a release before 1.0.0-rc.4, which does not name itself. */
-export function openBackupOf(member: MemberTarget): Promise<{ backup: NodeBackup; source: BackupSource | null }> {
+/** The caller must close the backup. */
+export function openBackupOf(member: MemberTarget): Promise<{ backup: NodeBackup; source: BackupSource }> {
   return untilReached(member, async (target) => {
     const backup = new NodeBackup(target);
     let isReached = false;
     try {
       const source = await backup.open();
-      isReached = source === null ? member.countAtUrl <= 1 : source.id === member.id;
+      isReached = source.id === member.id;
       return isReached ? { backup, source } : null;
     } finally {
       if (!isReached) backup.close();

@@ -1,8 +1,7 @@
-/** Reads the answer of one node to `GET /v1/backup`, whatever its release, and notices if it is cut short or damaged. */
+/** Reads the answer of one node to `GET /v1/backup`, and notices if it is cut short or damaged. */
 import { randomUUID } from 'node:crypto';
-import { type BackupSource, type EndMark, hasEndMark, parseEndMark, parseSource } from '../../node/disk/backup-file.js';
-import { type Header, parseHeader } from '../../node/disk/header.js';
-import { type Format1Converter, isFormat1 } from '../../node/disk/legacy.js';
+import { type BackupSource, type EndMark, parseEndMark, parseSource } from '../../node/disk/backup-file.js';
+import { parseHeader } from '../../node/disk/header.js';
 import { recordsIn } from '../../node/disk/records.js';
 import { CommandError } from '../failure.js';
 import { type NodeTarget, openStream, REQUEST_TIMEOUT_MS } from '../request.js';
@@ -14,34 +13,27 @@ export class NodeBackup {
   readonly #target: NodeTarget;
   readonly #abort = new AbortController();
   readonly #records = recordsIn(this.#chunks());
-  #header: Header | null = null;
 
   constructor(target: NodeTarget) {
     this.#target = target;
   }
 
-  /** Sends the request. Returns what the node says about itself, or null for a node before 1.0.0-rc.4. */
-  async open(): Promise<BackupSource | null> {
+  /** Sends the request. Returns what the node says about itself. */
+  async open(): Promise<BackupSource> {
     const record = await this.#nextRecord();
-    this.#header = record && parseHeader(record, `the history of ${this.#target.node}`);
-    if (this.#header === null) throw new CommandError('damaged', `${this.#target.node} did not answer with a backup`);
-    return parseSource(record!);
+    const source = record && parseHeader(record, `the history of ${this.#target.node}`) && parseSource(record);
+    if (!source) throw new CommandError('damaged', `${this.#target.node} did not answer with a backup`);
+    return source;
   }
 
-  /** Writes the history in the current format. Returns the end mark, or null for a node before 1.0.0-rc.4. */
-  async copy(write: (record: Uint8Array) => Promise<void>, converter: Format1Converter): Promise<EndMark | null> {
+  /** Writes the history, and returns the end mark. */
+  async copy(write: (record: Uint8Array) => Promise<void>): Promise<EndMark> {
     for (let record = await this.#nextRecord(); record !== null; record = await this.#nextRecord()) {
       const end = parseEndMark(record);
       if (end !== null) return end;
-      const isFormatStated = this.#header!.records !== null;
-      const isOld = !isFormatStated && isFormat1(record);
-      const { converted, isWhole } = isOld ? converter.convert(record) : { converted: record, isWhole: true };
-      if (!isWhole) throw this.#brokenOff('a record cannot be converted');
-      if (converted.length > 0) await write(converted);
+      await write(record);
     }
-    const needsEndMark = hasEndMark(this.#header!);
-    if (needsEndMark) throw this.#brokenOff('the end mark is missing');
-    return null;
+    throw this.#brokenOff('the end mark is missing');
   }
 
   close(): void {

@@ -60,8 +60,6 @@ export class Connection {
   spreadMs = 0;
   /** How long a busy node has asked the client to stay away. */
   retryAfterMs = 0;
-  /** The node's release supports keys and edits. */
-  knowsKeys = false;
   messageSize = 0;
   /** The user as whom the node serves this connection; '' if it is anonymous. */
   user = '';
@@ -127,7 +125,6 @@ export class Connection {
     this.isOverHttp ||= !m.node;
     this.user = m.user;
     this.nodeUrl = m.url || this.url;
-    this.knowsKeys = m.keys === true;
     this.messageSize = m.messageSize ?? PUBLIC_LIMITS.dataBytesMax;
     this.spreadMs = m.spreadMs;
     if (this.phase !== 'ready') this.phaseAt = now;

@@ -9,7 +9,6 @@
  * - A single write replaces a message with its outcome, so a waiting tab always finds one of the two.
  */
 
-import { subcodeOf } from '../../base/error-texts.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
 import { holdsForAllAttempts, isRefusal } from '../../base/refusals.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
@@ -21,7 +20,6 @@ import type { Connection } from './connection.js';
 import type { ClientCore } from './core.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
-import { needsKeySupport, notUpgraded } from './publish-sender.js';
 import {
   type Author,
   authorOf,
@@ -97,7 +95,7 @@ export class Outbox {
   readonly #waiting = new Map<string, PublishDone>();
   /** Keyed by storage key. Invariant: each key is also in `#messages`. */
   readonly #sendings = new Map<string, Sending>();
-  /** This tab's name in `senders`. It is short, so that it fits into the padding of messages saved by earlier releases. */
+  /** This tab's name in `senders`. It is short, so that it fits into the padding of a saved message. */
   readonly #tab: string;
   #scanAt = AT_ONCE;
   /** The keys of the messages that `onPending` got last, joined. */
@@ -295,7 +293,7 @@ export class Outbox {
     if (ageMs > RETRY_WITHIN_MS) {
       const why = 'it may or may not be stored, and the nodes may have forgotten its id by now';
       this.#end(key, saved, failure('unknown', why));
-    } else if (!c.knowsKeys && needsKeySupport(message)) this.#end(key, saved, { error: notUpgraded().toBody() });
+    }
     if (isOtherTabSending || !this.#messages.has(key)) return false;
     if (earlier.length === 0 && now - c.heardAt > SILENCE_MAX_MS) {
       if (!this.#awaitsPong) c.send({ type: 'ping' });
@@ -332,7 +330,7 @@ export class Outbox {
     const { code, message, retry } = outcome.error;
     // over HTTP each request carries the current cookie or token, so the user may have changed, which a new connection
     // will show; but reconnecting does not help if the node demands the API key
-    if (code === 'unauthorized' && subcodeOf(outcome.error) !== 'needs-api-key') {
+    if (code === 'unauthorized' && outcome.error.subcode !== 'needs-api-key') {
       if (conn === this.#core.manager.main) this.#core.expire(conn, now);
     } else if (!retry) {
       const isCertain = attemptTimesOf(saved).length === 0 || holdsForAllAttempts(code);

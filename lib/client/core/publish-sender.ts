@@ -6,7 +6,7 @@
 
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { PUBLIC_LIMITS } from '../../base/public-limits.js';
-import { holdsForAllAttempts, isTemporaryRefusal } from '../../base/refusals.js';
+import { holdsForAllAttempts, isRefusal } from '../../base/refusals.js';
 import { remember } from '../../base/remember.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
@@ -33,11 +33,6 @@ interface FrameDraft {
 
 /** 16 characters in base64url. */
 const PUBLISHER_NAME_BYTES = 12;
-/**
- * A stand-in connection id for keys and edits that an older node would store as ordinary messages. Its frames fail locally.
- * So do those of an id below it, which is the negated limit of a node for which the messages are too large.
- */
-const NOWHERE = 0;
 const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
@@ -243,9 +238,9 @@ export class PublishSender {
   }
 
   #addToFrame(drafts: Map<ConnectionId, FrameDraft>, c: Connection, publish: PendingPublish, now: number): void {
-    let conn = !c.knowsKeys && needsKeySupport(publish.item) ? NOWHERE : c.id;
-    // the node would close the connection if the frame were too large as well
-    if (publish.item.data.length > c.messageSize) conn = -c.messageSize;
+    // The node would close the connection if the frame were too large as well. So a message that is too large goes to a
+    // stand-in connection, whose id is the negated limit, and whose frames fail locally.
+    const conn = publish.item.data.length > c.messageSize ? -c.messageSize : c.id;
     let draft = drafts.get(conn);
     const isFull = draft?.publishes.length === CLIENT_LIMITS.frameMessagesMax;
     if (draft && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
@@ -266,7 +261,7 @@ export class PublishSender {
     const pacedChars = publishes.reduce((sum, publish) => sum + publish.pacedChars, 0);
     this.#frames.set(ref, { conn, ref, sentAt: now, pacedChars, publishes });
     const messages = publishes.map((publish) => publish.itemToSend(now));
-    if (conn <= NOWHERE) this.onAnswer(ref, [], now, (conn ? tooLarge('data', -conn) : notUpgraded()).toBody());
+    if (conn < 0) this.onAnswer(ref, [], now, tooLarge('data', -conn).toBody());
     else this.#ports.send(conn, { type: 'publish', ref, messages });
   }
 
@@ -303,7 +298,7 @@ export class PublishSender {
       publish.state = 'waiting';
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#deadlineAfterSuccess;
-      if (!isTemporaryRefusal(error.code)) publish.isNotStored = false;
+      if (!isRefusal(error)) publish.isNotStored = false;
       this.#backOff(queue, now);
     } else {
       // `refused` means that the owner has not stored this message, and so none of the later ones either
@@ -431,15 +426,6 @@ export class PublishSender {
 
 function decayed(chars: number, ageMs: number): number {
   return chars * Math.exp(-ageMs / CLIENT_LIMITS.uploadDecayMs);
-}
-
-/** Whether the message has a key or is an edit, neither of which an older node supports. */
-export function needsKeySupport({ key, replaces }: Pick<PublishItem, 'key' | 'replaces'>): boolean {
-  return (key ?? replaces) !== undefined;
-}
-
-export function notUpgraded(): HalodError {
-  return new HalodError('not-upgraded', 'keys and edits need a newer halod on all nodes');
 }
 
 /** The error for a publish that ends without a clear answer: `unknown`, unless no node can have stored it. */

@@ -51,7 +51,7 @@ export interface SavedMessage extends Author {
   readonly previous?: string | null | undefined;
   /** For each tab, the time of its earliest attempt that may have stored the message. A tab changes only its own entry. */
   readonly senders?: Readonly<Record<string, number | undefined>>;
-  /** Tabs that run 1.0.0-rc.3 or earlier share this one time instead of using `senders`. */
+  /** Old saved messages have this one time instead of `senders`. */
   readonly since?: number | undefined;
 }
 

@@ -1,5 +1,5 @@
 /** The token that connections send, and when to ask the application for a new one. */
-import { isStaleToken, subcodeOf } from '../../base/error-texts.js';
+import { isStaleToken } from '../../base/error-texts.js';
 import { CLOSE, type ErrorBody } from '../../base/errors.js';
 import { backoffMs } from './backoff.js';
 import type { Connection } from './connection.js';
@@ -55,7 +55,7 @@ export class Token {
 
   /** Whether a call that failed with this error may succeed with a new token. */
   mayFix(error: ErrorBody): boolean {
-    return this.#isRenewable && error.code === 'unauthorized' && subcodeOf(error) !== 'needs-api-key';
+    return this.#isRenewable && error.code === 'unauthorized' && error.subcode !== 'needs-api-key';
   }
 
   /** Undefined discards the current token. A fixed token is never changed. */

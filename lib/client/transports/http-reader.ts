@@ -74,7 +74,7 @@ const BRIEF_WAIT_MS = 150;
 const FIRST_BYTES_MS = 5_000;
 /** Half of the URL length that nginx accepts. */
 const URL_CHARS_MAX = 4_000;
-/** Nodes of earlier releases refuse reads with POST, and so may a proxy. POST is then tried again after this time. */
+/** A proxy may refuse reads with POST. POST is then tried again after this time. */
 const POST_RETRY_MS = 60_000;
 
 export class HttpReader {
@@ -321,8 +321,8 @@ export class HttpReader {
     }
     const { error, closeCode, isFromNode } = await refusalOf(response, this.#host.urlFor('', []));
     const [channel] = batch[0]!;
-    // an earlier release (405) or a proxy (`CLOSED_ABNORMALLY`) may only refuse POST, so try GET
-    if (this.#mayPost && (response.status === 405 || closeCode === CLOSED_ABNORMALLY)) {
+    // a proxy may only refuse POST, so try GET
+    if (this.#mayPost && closeCode === CLOSED_ABNORMALLY) {
       this.#avoidPostUntil = performance.now() + POST_RETRY_MS;
       return;
     }

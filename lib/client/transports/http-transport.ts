@@ -1,8 +1,8 @@
 /** SSE and long-poll, which present many HTTP requests as one connection. Each publish or query is its own request. */
 
-import { subcodeOf } from '../../base/error-texts.js';
 import { CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
+import { VERSION } from '../../base/version.js';
 import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
 import { EMPTY_POSITION, formatPosition } from '../../wire/position/position.js';
 import { targetOf } from '../../wire/queries.js';
@@ -21,8 +21,8 @@ import type {
 import { headersOf } from './transport.js';
 import { WaitingQueries } from './waiting-queries.js';
 
-/** The answer to `hello=user`, which asks a node who this client is. Earlier releases only name the user. */
-type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
+/** The answer to `hello=user`, which asks a node who this client is. */
+type Hello = Pick<ServerMessageOf<'connected'>, 'user' | 'next' | 'spreadMs' | 'messageSize'>;
 
 const WATCH_MS = 1_000;
 /** After a repeat has overtaken a request, the transport expects more lost requests for this long. */
@@ -58,7 +58,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   /** A digest of the failed nodes, if all nodes share one address. When it changes, this client's node may have died. */
   #failedNodesDigest: string | undefined;
   #lossyUntil = 0;
-  /** Earlier releases send few heartbeats, and a proxy may drop them, so until this time a silent stream is not replaced again. */
+  /** A proxy may drop heartbeats, so until this time a silent stream is not replaced again. */
   #keepsStreamUntil = 0;
   /** How long the latest answer to a publish took. */
   #lastPublishMs = 0;
@@ -149,9 +149,9 @@ class HttpTransport implements TransportConnection, ReaderHost {
     return this.abortable(({ signal }) => this.read(this.urlFor(this.#path, [['hello', 'user']]), { signal }));
   }
 
-  /** The URL of a request, with the parameters of all requests: user, token, relay and the client's age. */
+  /** The URL of a request, with the parameters of all requests: user, token, relay, and the client's release and age. */
   urlFor(path: string, query: UrlQuery): string {
-    const search = new URLSearchParams({ age: String(this.#context.clientAgeMs()) });
+    const search = new URLSearchParams({ client: VERSION, age: String(this.#context.clientAgeMs()) });
     for (const [name, value] of query) if (value !== undefined) search.append(name, String(value));
     if (this.#token !== undefined) search.append('token', this.#token);
     else if (this.#user) search.append('user', this.#user);
@@ -215,8 +215,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
       answer.then((message) => {
         this.deliver(message);
         // the login has changed, and only a new connection tells the core who the user is now
-        if (message.type === 'error' && subcodeOf(message.error) === 'other-user')
-          throw new Error('the user has changed');
+        if (message.type === 'error' && message.error.subcode === 'other-user') throw new Error('the user has changed');
       }),
     );
   }
@@ -226,7 +225,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     if (!this.isClosed) this.#events.onOpen();
   }
 
-  /** Resolves with whether the node wants cookies. An earlier release refuses this request, which still shows it is up. */
+  /** Resolves with whether the node wants cookies. */
   async #greetNode(): Promise<boolean> {
     const url = `${this.#url}${this.#path}?hello=node`;
     this.#greetedAt = Number.POSITIVE_INFINITY;
@@ -250,8 +249,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.#relay = message.relay;
     this.#user = message.user;
     // if a token or a cookie of the app names the user, only the node knows who it is
-    let response = await this.#askUser();
-    if (response.status === 400) response = await this.#askUserOfEarlierRelease();
+    const response = await this.#askUser();
     if (!response.ok) {
       const { closeCode, error } = await refusalOf(response, this.#url + this.#path);
       return this.fail(closeCode, error.message);
@@ -260,25 +258,12 @@ class HttpTransport implements TransportConnection, ReaderHost {
     const { user } = hello;
     this.#user = user;
     // an SSE stream later sends a `connected` with the name of the node
-    const connected = { next: [], spreadMs: 0, ...hello, type: 'connected', node: '', url: this.#url };
+    const connected = { ...hello, type: 'connected', node: '', url: this.#url };
     this.#connected = connected as ServerMessageOf<'connected'>;
     this.#deliverLater(this.#connected);
     if (user === '' || this.isClosed) return;
     this.ownChannel = `@${user}`;
     this.#subscribe(this.ownChannel, message.after);
-  }
-
-  /** Earlier releases name the user at `/v1/user`, which a proxy may block, and in the first line of a stream. */
-  async #askUserOfEarlierRelease(): Promise<Response> {
-    const answer = await this.request(this.urlFor('/v1/user', [])).catch(() => undefined);
-    if (answer && answer.status !== 404) return answer;
-    const stream = await this.request(this.urlFor('/v1/subscribe', []), undefined, undefined, 'application/x-ndjson');
-    // a stream without channels is refused if there is no user either
-    if (!stream.ok) return stream.status === 400 ? new Response('{"user":""}') : stream;
-    const reader = stream.body!.getReader();
-    const { value } = await reader.read();
-    await reader.cancel();
-    return new Response(new TextDecoder().decode(value).split('\n')[0]);
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The transport over WebSocket. All messages of one turn of the event loop share a frame. */
 
 import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
+import { VERSION } from '../../base/version.js';
 import type { ClientMessage } from '../../wire/messages.js';
 import type { Platform, PlatformSocket } from '../platform.js';
 import { decodeAllData, decodeFrame, encodeMessage } from './json.js';
@@ -14,7 +15,7 @@ const FRAME_CHARS_MAX = 300_000;
 export async function loadWebSocket(platform: Platform, options: HeaderOptions): Promise<OpenTransport> {
   const openSocket = await platform.loadSocket(options);
   return (url, events, { clientAgeMs, hasHadList, parseJson, user }) => {
-    const query = `age=${clientAgeMs()}${hasHadList?.() ? '&subscriptions=-' : ''}`;
+    const query = `client=${VERSION}&age=${clientAgeMs()}${hasHadList?.() ? '&subscriptions=-' : ''}`;
     const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?${query}`;
     return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL, user), events, parseJson);
   };

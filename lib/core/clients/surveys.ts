@@ -13,7 +13,6 @@ import {
   type ReadChannel,
   SURVEY_CHANNELS_MAX,
   type SurveyMessage,
-  WIRE_WITH_SURVEYS,
 } from '../../wire/peer/surveys.js';
 import { ALL_GRANTS, maySubscribe } from '../delivery/grants.js';
 import type { DeliveryParts } from '../delivery/parts.js';
@@ -37,7 +36,7 @@ export interface SurveyReports {
 
 /** An operator would rather have most of an answer than wait for a node that hangs. */
 const INSPECTION_MS = 2_000;
-/** The report of a node that has no port `inspect`. */
+/** The report of a node that does not know the question. */
 const NO_REPORT = '';
 const TOO_MANY_CHANNELS = new HalodError(
   'too-large',
@@ -81,11 +80,7 @@ export class Surveys {
     const reports: string[] = [];
     const missing = new Map<NodeId, 'silent' | 'not-upgraded'>();
     const peers = directory.livePeers().filter((peer) => !skipped.includes(peer));
-    for (const peer of peers) {
-      const version = network.wireOf(peer);
-      if (version === undefined) missing.set(peer, 'silent');
-      else if (version < WIRE_WITH_SURVEYS) missing.set(peer, 'not-upgraded');
-    }
+    for (const peer of peers) if (!network.hasHadLink(peer)) missing.set(peer, 'silent');
     const asked = peers.filter((peer) => !missing.has(peer));
     const request: PeerRequest<Report> = {
       send: (to, req) => this.#send(to, { type: 'inspect', req, question }),
@@ -116,12 +111,7 @@ export class Surveys {
 
   #refusal(peers: readonly NodeId[]): HalodError | null {
     if (!this.#parts.lifecycle.hasJoined) return plainError('starting');
-    const { network } = this.#parts;
-    // a peer of an earlier release would close its link at such a question
-    const old = peers.find((peer) => (network.wireOf(peer) ?? WIRE_WITH_SURVEYS) < WIRE_WITH_SURVEYS);
-    if (old !== undefined)
-      return new HalodError('not-upgraded', `node ${old} runs an earlier release; upgrade it first`);
-    const unlinked = peers.find((peer) => network.wireOf(peer) === undefined);
+    const unlinked = peers.find((peer) => !this.#parts.network.hasHadLink(peer));
     return unlinked === undefined ? null : silenceOf(unlinked);
   }
 

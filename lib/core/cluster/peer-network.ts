@@ -7,7 +7,6 @@ import { TIMEOUTS } from '../../base/timeouts.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { Forward } from '../../wire/peer/forwards.js';
-import { WIRE_WITH_FAULT_REPORTS } from '../../wire/peer/handshake.js';
 import { encodeFrame } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../wire/peer/routing.js';
 import type { Slices } from '../runtime/slices.js';
@@ -45,7 +44,7 @@ export class PeerNetwork {
   /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */
   readonly #unreachable = new Map<NodeId, LinkDownReason>();
   readonly #clientCounts = new Map<NodeId, number>();
-  readonly #wireVersions = new Map<NodeId, number>();
+  readonly #everLinked = new Set<NodeId>();
   /** For each linked peer: when its last frame arrived, and when frames last resumed after a long silence. */
   readonly #heard = new Map<NodeId, { at: number; resumedAt: number }>();
   readonly #longSilenceMs: number;
@@ -83,8 +82,8 @@ export class PeerNetwork {
   }
 
   /** If this node was recently cut off, the first frames may carry requests that have timed out. */
-  onLinkUp(peer: NodeId, wire: number, now: number, wasRecentlyCutOff = false): void {
-    this.#wireVersions.set(peer, wire);
+  onLinkUp(peer: NodeId, now: number, wasRecentlyCutOff = false): void {
+    this.#everLinked.add(peer);
     this.#linked.add(peer);
     this.#heard.set(peer, { at: now, resumedAt: wasRecentlyCutOff ? now : Number.NEGATIVE_INFINITY });
     this.markReachable(peer);
@@ -99,7 +98,7 @@ export class PeerNetwork {
     this.#outboxes.delete(peer);
     if (this.#urlIfMember(peer) === undefined) {
       this.#clientCounts.delete(peer);
-      this.#wireVersions.delete(peer);
+      this.#everLinked.delete(peer);
     } else if (why !== 'idle') this.#unreachable.set(peer, why);
   }
 
@@ -158,7 +157,7 @@ export class PeerNetwork {
   #forget(peer: NodeId): void {
     this.#clientCounts.delete(peer);
     // a new process of the peer may have linked already
-    if (!this.#linked.has(peer)) this.#wireVersions.delete(peer);
+    if (!this.#linked.has(peer)) this.#everLinked.delete(peer);
     this.#parts.clock.forget(peer);
     this.#unreachable.delete(peer);
   }
@@ -168,9 +167,9 @@ export class PeerNetwork {
     return this.#clientCounts.get(peer) ?? -1;
   }
 
-  /** The peer's version of the protocol; undefined if this node has had no link with it. */
-  wireOf(peer: NodeId): number | undefined {
-    return this.#wireVersions.get(peer);
+  /** Whether this node has a link with the member, or has had one. */
+  hasHadLink(peer: NodeId): boolean {
+    return this.#everLinked.has(peer);
   }
 
   isUnreachable(peer: NodeId): boolean {
@@ -210,7 +209,7 @@ export class PeerNetwork {
   }
 
   sendFault(peer: NodeId): void {
-    if ((this.wireOf(peer) ?? 0) >= WIRE_WITH_FAULT_REPORTS) this.sendRouting(peer, { type: 'fault' });
+    this.sendRouting(peer, { type: 'fault' });
   }
 
   /** Sends the load to all linked peers, and to those that link before the next report. */

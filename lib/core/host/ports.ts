@@ -1,7 +1,6 @@
 /** What the core needs from its host, which is a real node or the simulator, and what it reports to that host. */
 
 import type { HalodError } from '../../base/errors.js';
-import type { AppendResult, NewMessage } from '../../wire/entry/entry.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import type { ClusterEvent } from '../cluster/events.js';
 import type { SavedMembership } from '../cluster/membership/memory.js';
@@ -50,8 +49,6 @@ export interface NodePorts {
   readonly reauthenticate?: (user: string, logins: readonly LoginGrant[], done: () => void) => void;
   /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */
   readonly onRefusal?: (account: string, channel: string, error: HalodError) => void;
-  /** Asked before a message that may be large enters the cluster at this node. Returns a refusal, or null to accept it. */
-  readonly admitLarge?: (message: NewMessage) => AppendResult | null;
   /** Reports the latency of a publish that entered the cluster at this node. It is called on the hot path. */
   readonly onPublishAnswered?: (ms: number) => void;
   /** Answers a question of `Core.inspect`, as work for slices.ts. It may read the core, and must not throw. */

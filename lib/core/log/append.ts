@@ -54,7 +54,7 @@ export function isMovedInDoubt(result: AppendResult): boolean {
 }
 
 export const SLOT_MOVED = refusal('moved');
-/** The attempt may be stored. Nodes tell it from `SLOT_MOVED` by its message, so that earlier releases still retry it. */
+/** The attempt may be stored. Between nodes, only its message tells it from `SLOT_MOVED`. */
 export const MOVED_IN_DOUBT = refusal('moved', IN_DOUBT);
 export const TIMED_OUT = refusal('timeout');
 export const OVERLOADED = refusal('overloaded', 'too many publishes are under way on this node');

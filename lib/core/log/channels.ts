@@ -5,7 +5,6 @@
  */
 
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
-import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
 import type { Hold } from '../../wire/peer/holds.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Table } from '../cluster/table/table.js';
@@ -251,11 +250,11 @@ export class Channels {
     if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
   }
 
-  onPeerUp(id: NodeId, generation: Generation, now: number, wire: number = WIRE_VERSIONS.wire): void {
+  onPeerUp(id: NodeId, generation: Generation, now: number): void {
     this.#formerSlots.finishDiscarding();
     if (!this.copies.isMember) this.#workRelease.expectLateEntries(now);
     this.lease.onPeerUp(now);
-    const peer = this.copies.connect(id, generation, wire, now);
+    const peer = this.copies.connect(id, generation, now);
     this.#takeover.onPeerUp(peer);
     this.refill.onPeerUp(peer);
     this.#onHoldersChange({ isUrgent: peer.isLive }, now);

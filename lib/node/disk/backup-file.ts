@@ -26,8 +26,6 @@ export interface BackupSource {
   readonly whenShort: StorageOptions['whenShort'];
   /** Former members that failed together, in numbers large enough to have held every copy of a message. */
   readonly lost: readonly LackingNode[];
-  /** It decides the format of the backup. Absent up to 1.0.0-rc.4. */
-  readonly hasLargeMessages?: boolean;
 }
 
 export interface EndMark {
@@ -35,9 +33,9 @@ export interface EndMark {
   readonly lacks: readonly LackingNode[];
   /** The backup has every message that was acknowledged before it began. */
   readonly isWhole: boolean;
-  /** The options of each node that was read. Nodes before 1.0.0-rc.4 state only `copies` and `acks`. */
+  /** The options of each node that was read. Those of nodes before format 5 have only `copies` and `acks`. */
   readonly options: readonly Partial<StorageOptions>[];
-  /** Null if all nodes were older than 1.0.0-rc.4, which do not send theirs. */
+  /** Null in a backup of nodes before format 5. */
   readonly revocations: readonly Revocation[] | null;
 }
 
@@ -49,7 +47,7 @@ export function sourceHeaderOf(scope: JournalScope, source: BackupSource): Buffe
   return Buffer.from(JSON.stringify({ ...JSON.parse(headerOf(scope).toString()), source }));
 }
 
-/** `header` is a record that `parseHeader` has accepted. Null for nodes before 1.0.0-rc.4. */
+/** `header` is a record that `parseHeader` has accepted. Null unless it is from a node's answer. */
 export function parseSource(header: Uint8Array): BackupSource | null {
   return JSON.parse(Buffer.from(header).toString()).source ?? null;
 }

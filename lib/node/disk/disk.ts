@@ -61,14 +61,6 @@ export class Disk {
     return { savedMembership: this.#members, ...(this.#journal === null ? {} : { journal: this.#journal }) };
   }
 
-  get hasLargeMessages(): boolean {
-    return this.#journal?.hasLargeMessages ?? false;
-  }
-
-  allowLargeMessages(): void {
-    this.#journal?.allowLargeMessages();
-  }
-
   restore(core: Core, now: number): void {
     const isAlone = this.#members.read()?.members.length === 0;
     if (this.#journal !== null) this.restored = this.#journal.restore(core, now, isAlone);

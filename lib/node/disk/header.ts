@@ -2,20 +2,17 @@
  * The first record of a history file or a backup: JSON that says whose history follows, and in which format. That
  * format also applies to the other files in its directory. CONTRIBUTING.md lists the formats.
  */
+
+import { VERSION } from '../../base/version.js';
 import type { JournalFileKind } from '../../core/log/journal/journal-layout.js';
-import { VERSION } from '../process/version.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */
-export const FORMAT = 5;
-/** The same records, but entries may be large. Only a cluster with such messages writes it, so that others can still downgrade. */
-export const LARGE_FORMAT = 6;
+export const FORMAT = 6;
 
 /** The cluster and the number of slots that history belongs to. A node cannot use history where either differs from its own. */
 export interface JournalScope {
   readonly cluster: string;
   readonly slots: number;
-  /** The files are in `LARGE_FORMAT`. This may differ. */
-  readonly hasLargeMessages?: boolean | undefined;
 }
 
 export interface Header extends JournalScope {
@@ -33,15 +30,13 @@ export class NewerFormatError extends Error {
     const writer = typeof release === 'string' && release !== VERSION ? `halod ${release}` : 'a later release of halod';
     super(
       `${source} was written by ${writer} in format ${JSON.stringify(format)}, and this is halod ${VERSION}, ` +
-        `which reads formats 1 to ${LARGE_FORMAT}; use that release or a later one`,
+        `which reads formats 1 to ${FORMAT}; use that release or a later one`,
     );
   }
 }
 
-/** Releases up to 1.0.0-rc.1 read only `format`, and wrote 1 there for formats 1 and 2. Later ones read `records` too. */
-export function headerOf({ cluster, slots, hasLargeMessages }: JournalScope, more: Pick<Header, 'role'> = {}): Buffer {
-  const format = hasLargeMessages ? LARGE_FORMAT : FORMAT;
-  const versions = { format, records: format, release: VERSION };
+export function headerOf({ cluster, slots }: JournalScope, more: Pick<Header, 'role'> = {}): Buffer {
+  const versions = { format: FORMAT, records: FORMAT, release: VERSION };
   return Buffer.from(JSON.stringify({ halod: 'history', ...versions, cluster, slots, ...more }));
 }
 
@@ -56,7 +51,7 @@ export function parseHeader(record: Uint8Array, source: string): Header | null {
   if (fields?.['halod'] !== 'history') return null;
   const { format = null, records = null, release, cluster, slots, role } = fields;
   for (const version of [records ?? format, format])
-    if (typeof version !== 'number' || version < 1 || version > LARGE_FORMAT)
+    if (typeof version !== 'number' || version < 1 || version > FORMAT)
       throw new NewerFormatError(source, version, release);
-  return { cluster, slots, records, role, ...(records === LARGE_FORMAT && { hasLargeMessages: true }) } as Header;
+  return { cluster, slots, records, role } as Header;
 }

@@ -20,7 +20,6 @@ import { type DirectoryLock, lockDirectory } from './lock.js';
 import { LogWriter } from './log-writer.js';
 import { LossWatch } from './loss-watch.js';
 import { Manifest } from './manifest.js';
-import { readHeader } from './records.js';
 import { Reserve } from './reserve.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
@@ -66,8 +65,6 @@ export class JournalFiles implements JournalPort {
   readonly #reserve: Reserve;
   /** `Disk.open` may still raise `historyMemory`. */
   readonly #options: JournalOptions;
-  /** What the writers put into the header of each new file. */
-  readonly #scope: JournalScope & { hasLargeMessages: boolean };
   readonly #timer: NodeJS.Timeout;
   readonly #files: FileSet;
   readonly #logs: LogWriter;
@@ -121,13 +118,11 @@ export class JournalFiles implements JournalPort {
     this.#watch = new DiskWatch(directory, () => this.#neededBytes(), stats, alarm);
     this.#losses = new LossWatch(directory, alarm);
     this.#files = new FileSet(directory, files, stats, this.#watch);
-    const hasLargeMessages = files.some(({ path }) => readHeader(path)?.hasLargeMessages);
-    this.#scope = { cluster: options.cluster, slots: options.slots, hasLargeMessages };
-    this.#logs = new LogWriter(this.#files, this.#scope, this.#watch, {
+    this.#logs = new LogWriter(this.#files, options, this.#watch, {
       onSynced: () => events.onSynced(),
       onSyncFailed: (error) => this.#recordFailure(error),
     });
-    this.#snapshots = new SnapshotWriter(this.#files, this.#scope, this.#watch, {
+    this.#snapshots = new SnapshotWriter(this.#files, options, this.#watch, {
       onSaved: (removal) => this.#removeObsolete(removal),
       onFailed: ({ message }) =>
         events.onWarning(`could not compact the history in ${directory}, so it grows: ${message}`, false),
@@ -242,16 +237,6 @@ export class JournalFiles implements JournalPort {
   }
 
   // the log files
-
-  get hasLargeMessages(): boolean {
-    return this.#scope.hasLargeMessages;
-  }
-
-  /** A snapshot that is under way keeps its header. But the next log file outlasts it, and makes earlier releases refuse the directory. */
-  allowLargeMessages(): void {
-    this.#scope.hasLargeMessages = true;
-    this.#logs.endFile();
-  }
 
   /** @throws HistoryError */
   append(record: Uint8Array): void {

@@ -71,17 +71,8 @@ function hashOf(path: string): string {
 
 async function lockWithSockets(real: string, directory: string): Promise<DirectoryLock> {
   const inside = await lockIn(real, PREFIX, directory).catch(ignoreUnlessLocked);
-  if (inside !== null && fits(directory, PREFIX) && fits(real, PREFIX)) return inside;
-  // The temporary directory serves file systems without sockets. Releases up to 1.0.0-rc.3 also lock long paths only there.
-  const locking = lockIn(resolve(tmpdir()), `halod-${hashOf(real)}-`, directory);
-  if (inside === null) return locking;
-  try {
-    const outside = await locking.catch(ignoreUnlessLocked);
-    return { release: () => inside.release().then(() => outside?.release()) };
-  } catch (error) {
-    await inside.release();
-    throw error;
-  }
+  // the temporary directory serves file systems without sockets
+  return inside ?? lockIn(resolve(tmpdir()), `halod-${hashOf(real)}-`, directory);
 }
 
 export async function isLocked(directory: string): Promise<boolean> {
@@ -112,8 +103,6 @@ function randomName(prefix: string): string {
 }
 
 function isLockName(name: string, prefix: string): boolean {
-  // 0.1.0 and the first 1.0.0-rc.1 listen on a socket with a fixed name
-  if (prefix === PREFIX && name === 'lock') return true;
   return name.startsWith(prefix) && /^[0-9a-f]{8}$/.test(name.slice(prefix.length));
 }
 
@@ -175,7 +164,7 @@ async function isUsedByOther(
       );
     });
     if (isUsed) return true;
-    if (entry.name.startsWith(prefix)) await unlink(path).catch(() => undefined);
+    await unlink(path).catch(() => undefined);
   }
   return false;
 }

@@ -8,15 +8,13 @@ import { join } from 'node:path';
 import {
   decodeSavedMembership,
   encodeSavedMembership,
-  expectedMembers,
-  leavingMembers,
   type SavedMembership,
 } from '../../core/cluster/membership/memory.js';
 import { readIfThere, setAside, writeAtomically } from './directory.js';
 import { WriteRetry } from './write-retry.js';
 
 export const MEMBERS_FILE = 'members';
-/** Members that were leaving are in a second file with this suffix, because earlier releases would wait for them. */
+/** 1.0.0 has stored the members that were leaving in a second file with this suffix. */
 const LEAVING_SUFFIX = '-leaving';
 
 export class MembersFile {
@@ -63,23 +61,14 @@ export class MembersFile {
     for (let written: SavedMembership | null = null; written !== this.#saved; ) {
       written = this.#saved;
       try {
-        await this.#writeBoth(path, written!);
+        await writeAtomically(path, encodeSavedMembership(written!), 0o600);
+        await rm(path + LEAVING_SUFFIX, { force: true });
       } catch (error) {
         this.#warn(`could not write ${path}: ${(error as Error).message}`);
         this.#retry.schedule();
       }
     }
     this.#writing = null;
-  }
-
-  async #writeBoth(path: string, saved: SavedMembership): Promise<void> {
-    const write = (file: string, members: SavedMembership['members']): Promise<void> =>
-      writeAtomically(file, encodeSavedMembership({ ...saved, members }), 0o600);
-    const leaving = leavingMembers(saved);
-    // in this order, a crash in between leaves a member in both files rather than in none
-    if (leaving.length > 0) await write(path + LEAVING_SUFFIX, leaving);
-    await write(path, expectedMembers(saved));
-    if (leaving.length === 0) await rm(path + LEAVING_SUFFIX, { force: true });
   }
 }
 

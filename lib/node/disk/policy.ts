@@ -24,7 +24,7 @@ export function channelRules({ channels, history, historyBytes, historyAgeMs }: 
   });
 }
 
-/** The digest must stay as it is, because releases up to 1.0.0-rc.3 compute the same one, and send nothing else. */
+/** The digest must stay as it is, because other nodes and `retention.json` have it too. */
 export function policyOf(options: RetentionOptions): RetentionPolicy & { readonly rules: Rules } {
   const { history, historyBytes, historyAgeMs, channels } = options;
   const rules = channelRules(options);
@@ -39,10 +39,9 @@ export function policyOf(options: RetentionOptions): RetentionPolicy & { readonl
   };
 }
 
-/** The flags in which two policies differ. If one has only a digest (from an earlier release), that is all flags or none. */
+/** The flags in which two policies differ. There are none if the rules of either are unknown. */
 export function differingFlags(a: RetentionPolicy, b: RetentionPolicy): string[] {
-  if (a.rules === null || b.rules === null)
-    return a.digest === b.digest ? [] : [...Object.values(LIMIT_FLAGS), '--channels'];
+  if (a.rules === null || b.rules === null) return [];
   const [defaultsA, defaultsB] = [a.rules.at(-1)!, b.rules.at(-1)!];
   const names = (['messages', 'bytes', 'ageMs'] as const).filter((name) => defaultsA[name] !== defaultsB[name]);
   const haveSameRules = JSON.stringify(a.rules.slice(0, -1)) === JSON.stringify(b.rules.slice(0, -1));

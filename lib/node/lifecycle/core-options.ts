@@ -1,6 +1,7 @@
 /** Derives the options of the core and of the links from those of the node. */
 
 import { LIMITS } from '../../base/limits.js';
+import { VERSION } from '../../base/version.js';
 import { readChannelPatterns } from '../../config/channel-rules.js';
 import { deploymentOfHost } from '../../config/deployment.js';
 import { nodeUrlOf } from '../../config/node-url.js';
@@ -13,13 +14,12 @@ import type { CoreOptions } from '../../core/host/options.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../core/log/options.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
-import { channelRules, policyOf } from '../disk/policy.js';
+import { channelRules } from '../disk/policy.js';
 import type { Identity } from '../peers/identity.js';
 import type { LocalNode } from '../peers/links/handshake.js';
 import { stretchSecrets } from '../peers/links/link-cipher.js';
 import { raisedMessageSize } from '../peers/settings/message-size.js';
 import { connectionLimits, descriptorLimit } from '../process/net/descriptors.js';
-import { VERSION } from '../process/version.js';
 
 /** The cluster asks for more nodes at this share of the clients that file descriptors allow, before any are refused. */
 const CLIENTS_SHARE = 0.8;
@@ -29,7 +29,7 @@ const CLIENTS_SHARE = 0.8;
  */
 const SOURCE_CHANNELS_RULE = {
   pattern: `${SOURCE_PREFIX}*`,
-  history: { messages: 1, bytes: LIMITS.smallEntryDataBytesMax, ageMs: 60_000 },
+  history: { messages: 1, bytes: LIMITS.checkpointBytesMax, ageMs: 60_000 },
   hasPresence: false,
   keys: LIMITS.keysMax,
 };
@@ -126,7 +126,6 @@ export function localNode(
     copies,
     acks,
     table: TABLE_VERSION,
-    retention: policyOf(options).digest,
   };
   return { identity, settings, url, secrets, isEncrypted: clusterSecret.length > 0 };
 }

@@ -172,7 +172,6 @@ export class CoreRun {
         if (event.to === 'alive') setImmediate(() => this.settings.checkZones(url, this.#parts.sharesPort));
         setImmediate(() => node.emit('member', { id: event.id, state: event.to }));
       },
-      admitLarge: (message) => this.settings.admitLarge(message),
       onPublishAnswered: (ms) => stats.publishLatency.add(ms),
       onRefusal: (account, channel, error) => context.mistakes.onRefusal(account, channel, error),
       inspect: (question) => answerQuestion(question, context, (error) => boundary.handleError(error)),
@@ -190,8 +189,7 @@ export class CoreRun {
       tls: () => listeners.certificate.clientOptions,
       onUp: (peer, dialledSeed) => {
         warnings.onUp(peer, dialledSeed);
-        this.settings.onLinkUp(peer);
-        step((now) => this.core.onLinkUp(peer.id, peer.generation, now, dialledSeed, peer.wire));
+        step((now) => this.core.onLinkUp(peer.id, peer.generation, now, dialledSeed));
       },
       announcement: () => this.settings.announcement(),
       onAnnouncement: (peer, announcement) => this.settings.onAnnouncement(peer, announcement),
@@ -228,11 +226,7 @@ export class CoreRun {
       now: () => scheduler.now(),
       step: this.#ports.step,
       announce: (announcement) => this.links.announce(announcement),
-      allowLargeMessages: () => {
-        disk.allowLargeMessages();
-        this.links.allowLargeMessages();
-        writes.allowLargeMessages();
-      },
+      allowLargeMessages: () => writes.allowLargeMessages(),
       warn: (text) => warnings.warn(text),
       notice: this.#parts.notice,
     });

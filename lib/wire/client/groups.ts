@@ -42,7 +42,7 @@ export interface GroupGap {
 
 export interface GroupBatch<M = WireMessage> {
   readonly messages: readonly M[];
-  /** The attempt number of each message, starting at 1. Absent if a node is too old to renew the lease. */
+  /** The attempt number of each message, starting at 1. Absent in an empty batch. */
   readonly attempts?: readonly number[];
   readonly gaps?: readonly GroupGap[];
   readonly receipt: string;

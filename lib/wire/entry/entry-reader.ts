@@ -383,7 +383,7 @@ export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry
 }
 
 /**
- * Reads a publish that a peer has forwarded. Returns null if its data is not valid, because older nodes let such data through.
+ * Reads a publish that a peer has forwarded. Returns null if its data is not valid.
  * @throws Error if the bytes are malformed
  */
 export function readForwarded({ buffer, start }: EntryBytes): Entry | null {

@@ -7,10 +7,6 @@ import { LIMITS } from '../../base/limits.js';
 import type { Generation, NodeId } from '../ids.js';
 import { fail, list, text, uint } from './fields.js';
 
-/** Nodes of this wire version or a later one send and read announcements. */
-export const WIRE_WITH_ANNOUNCEMENTS = 4;
-/** Nodes of this wire version or a later one carry messages above 64 KiB. */
-export const WIRE_WITH_LARGE_MESSAGES = 5;
 /** The first byte of such a frame. No other frame begins with it, because MessagePack never uses it. */
 export const ANNOUNCEMENT_MARK = 0xc1;
 
@@ -29,9 +25,9 @@ export interface RetentionRule {
 
 /** The retention that the options of one node ask for. */
 export interface RetentionPolicy {
-  /** The digest of the rules, as in `ClusterSettings.retention` of the handshake; '' if it is unknown. */
+  /** The digest of the rules; '' if it is unknown. */
   readonly digest: string;
-  /** The first rule that matches applies, and the last has the pattern `*`. Null for earlier releases, which send only the digest. */
+  /** The first rule that matches applies, and the last has the pattern `*`. Null if the rules are unknown. */
   readonly rules: readonly RetentionRule[] | null;
 }
 
@@ -55,7 +51,7 @@ export interface MemberPolicies {
 export interface Announcement extends MemberPolicies {
   /** The other settings, by the name of their flag. Each has one digest of its value, or one for each of its secrets. */
   readonly settings: Readonly<Record<string, readonly string[]>>;
-  /** The cluster has accepted a message above 64 KiB (node/peers/settings/large-messages.ts). */
+  /** The cluster may have messages above 64 KiB, so each client needs a longer queue. */
   readonly hasLargeMessages?: boolean;
 }
 

@@ -18,7 +18,7 @@ const PER_COPY = 4;
 
 const REFUSAL_MESSAGE_BYTES_MAX = 4_096;
 
-/** All releases send this code in place of `deleted`. Owners never use `bad-id` otherwise. */
+/** Nodes send this code in place of `deleted`. Owners never use `bad-id` otherwise. */
 const DELETED_BETWEEN_NODES = 'bad-id';
 
 export class AnswersWriter extends ByteWriter {

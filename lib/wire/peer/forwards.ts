@@ -11,8 +11,6 @@ import { ByteReader, ByteWriter, NAME_LENGTH_BYTES_MAX, UINT_BYTES_MAX } from '.
 import { type EntryBytes, lengthOf } from '../entry/entry-head.js';
 import type { NodeId } from '../ids.js';
 
-/** Nodes of this version or a later one read `followsStall`. Earlier ones would count it as hops, and not relay the publish. */
-export const WIRE_WITH_STALL_FLAG = 4;
 const FOLLOWS_STALL = 0x40;
 const NODE_ID_BYTES_MAX = 64;
 /** The maximum size of the fields before the entry. */

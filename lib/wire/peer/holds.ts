@@ -5,8 +5,6 @@ import { bool, raisable, uint } from './fields.js';
 import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueOf } from './layouts.js';
 
 export const HOLDS_FROM = 200;
-/** Nodes of this wire version or a later one know these messages. */
-export const WIRE_WITH_HOLDS = 4;
 export const EARLIER_SLOTS_MAX = 256;
 
 const group = textUpTo(LIMITS.groupNameBytesMax);

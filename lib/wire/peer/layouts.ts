@@ -74,7 +74,7 @@ export function nullable<T>(field: Field<T>): PackedField<T | null> {
   };
 }
 
-/** A field at the end of a message, which older releases do not send. */
+/** A field at the end of a message, which may be left out. */
 export function optional<T>(field: Field<T>): PackedField<T | undefined> {
   const { read, write } = packed(field);
   return {

@@ -30,20 +30,23 @@ export interface ClientsReport {
   readonly crowds: readonly string[];
 }
 
-export interface LoadReport {
+/** What the cluster's size is computed from. */
+export interface UseReport {
   readonly use: NodeUse;
   /** At least this many nodes were needed for 40 s without a break, within the last 5 min (the usual `riseMs` and `fallMs` of scaling). */
   readonly nodesNeeded: number;
   /** This many nodes would have been enough during all of the last `fallMs`. 0 if the sender has not run for that long. */
   readonly nodesEnough: number;
-  /** Absent if the report has only its first six fields. */
-  readonly clients?: ClientsReport;
+}
+
+export interface LoadReport extends UseReport {
+  readonly clients: ClientsReport;
 }
 
 export function packReport({ use, nodesNeeded, nodesEnough, clients }: LoadReport): (number | string)[] {
   const uses = [use.clients, use.cpu, use.traffic, use.history];
   const figures = [...uses.map((fraction) => Math.round(fraction * 1_000)), nodesNeeded, nodesEnough];
-  return clients === undefined ? figures : [...figures, clients.clients, clients.room, ...clients.crowds];
+  return [...figures, clients.clients, clients.room, ...clients.crowds];
 }
 
 /** @throws Error if a field is malformed */
@@ -53,7 +56,7 @@ export function unpackReport(fields: readonly unknown[]): LoadReport {
     use: { clients: fractionAt(0), cpu: fractionAt(1), traffic: fractionAt(2), history: fractionAt(3) },
     nodesNeeded: readCount(fields[4], LIMITS.membersMax),
     nodesEnough: readCount(fields[5], LIMITS.membersMax),
-    ...(fields.length > 6 ? { clients: unpackClients(fields.slice(6)) } : {}),
+    clients: unpackClients(fields.slice(6)),
   };
 }
 

@@ -25,14 +25,6 @@ import { type PatternItem, packItems, unpackItems } from './pattern-items.js';
 import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
 
 export const PATTERNS_FROM = 160;
-/** Nodes of this wire version or a later one know these messages. */
-export const WIRE_WITH_PATTERNS = 3;
-export const WIRE_WITH_RELAY = 4;
-export const WIRE_WITH_LATE_PLACES = 4;
-/** Earlier nodes ignore the optional fields of the messages about groups. */
-export const WIRE_WITH_RENEWALS = 4;
-/** Earlier nodes ignore `also` in a choice, and cannot read a message about a group that has `retries`. */
-export const WIRE_WITH_RETRIES = 5;
 
 /** The channels to read. `names` has one pattern or, with `isLiteral`, the names of the channels. */
 export interface ChannelChoice {
@@ -53,7 +45,7 @@ const whenFull = indexIn(['drop', 'refuse'] as const);
 /** A setting that is not set is null. So is the field before this one if it is absent, which would otherwise be sent as 0. */
 const retries = optional(record({ attempts: nullable(uint), backoffMs: nullable(uint) }));
 /** The worker's options (`WorkerTerms`). An option that is not set is '' or 0. */
-const worker = optional(record({ id: textUpTo(36), leaseMs: uint, concurrency: uint }));
+const worker = record({ id: textUpTo(36), leaseMs: uint, concurrency: uint });
 
 /**
  * An entry that arrived late. `own` is its original place, and `place` is a later one for readers that had already
@@ -87,10 +79,10 @@ const MESSAGES = {
       closeAt: uint,
       limit: uint,
       /**
-       * If present, an `opening` after the first round rewinds the named stream instead of replacing it. A rewind never
-       * goes back before `mergedUpTo`.
+       * An `opening` after the first round rewinds the named stream instead of replacing it. A rewind never goes back
+       * before `mergedUpTo`.
        */
-      progress: optional(record({ name: shortText, round: uint, mergedUpTo: uint })),
+      progress: record({ name: shortText, round: uint, mergedUpTo: uint }),
     },
   ],
   'pattern-page': [
@@ -105,12 +97,12 @@ const MESSAGES = {
       /** Readers before this stamp get a gap for all channels. */
       missedUpTo: uint,
       items,
-      /** Deletions that are sent ahead of their place in the order. A gap stands for a clearing; 1.0.0-rc.3 ignores it. */
+      /** Deletions that are sent ahead of their place in the order. A gap stands for a clearing. */
       deletions: items,
-      /** The original places of entries that arrived late. Those entries are sent at later places instead. */
-      supersededPlaces: listOf(place),
-      /** Replaces `supersededPlaces` if the pull had `progress`. Any late entry reported later has a `knownAt` above `closedUpTo`. */
-      late: optional(record({ closedUpTo: uint, places: listOf(latePlace) })),
+      /** Always empty. 1.0.0 requires a list in this place. */
+      unused: listOf(place),
+      /** Entries that arrived late. Any that is reported later has a `knownAt` above `closedUpTo`. */
+      late: record({ closedUpTo: uint, places: listOf(latePlace) }),
     },
   ],
   /** The stream has a new item. */

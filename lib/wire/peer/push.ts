@@ -46,8 +46,6 @@ import { HEAD_BYTES, lengthAt, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
 import { HOLD, type Hold } from './holds.js';
 
-export const WIRE_WITH_PAST_LOGS = 5;
-
 const HAS_WRITER = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
 const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16, hold: 20, shortfall: 24 } as const;

@@ -11,8 +11,6 @@ import { codecOf, indexIn, listOf, type MessageOf, optional } from './layouts.js
 
 /** Lower numbers belong to membership. */
 export const REPLICATION_FROM = 20;
-/** From this version on, nodes announce and refill the slots of which they have evicted entries. */
-export const WIRE_WITH_REFILL = 5;
 
 /** A node holds all entries of a log up to `heldUpTo`, except those that retention has removed. −1: it does not know the log. */
 export interface HeldLog {

@@ -11,8 +11,6 @@ export const REVOCATIONS_FROM = 80;
  * control character. Earlier releases store and pass on such an entry, but it has no effect there.
  */
 export const IF_LOGGED_OUT = '\0';
-/** Nodes of this version or a later one act on `IF_LOGGED_OUT`. */
-export const WIRE_WITH_LOGOUTS = 6;
 
 /** What is revoked. */
 export type RevocationKind =

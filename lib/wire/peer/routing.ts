@@ -1,6 +1,6 @@
 /**
  * Messages between nodes that forward publishes, stream entries to readers, and spread load, with the numbers 40 to 79. Numbers
- * that are skipped below were used by older releases.
+ * that are skipped below must not be used again.
  */
 
 import { LIMITS } from '../../base/limits.js';
@@ -29,8 +29,6 @@ import { nodeId } from './membership.js';
 export type { EncodedMessage };
 
 export const ROUTING_FROM = 40;
-/** Nodes of this version or a later one read `copies-ask`, `copies-done` and `gone`. */
-export const WIRE_WITH_DEPLOYS = 5;
 
 export const GAP_REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
 
@@ -55,21 +53,16 @@ const entries: Field<readonly Entry[]> = {
   },
 };
 
-/** Null if the message has only the number of connections. */
-const report: Field<LoadReport | null> = {
-  isRest: true,
-  read: (rest) => (list(rest).length === 0 ? null : unpackReport(list(rest))),
-  write: (report) => (report === null ? [] : packReport(report)),
-};
+const report: Field<LoadReport> = { isRest: true, read: (rest) => unpackReport(list(rest)), write: packReport };
 
 /**
  * The last `sentAt` that the sender got from the receiver, and how long ago (`heldMs`), for the round-trip time. `beganAt` is the time at
- * which the cluster began with an empty history, as far as the sender knows; older releases send none, which counts as 0.
+ * which the cluster began with an empty history, as far as the sender knows.
  */
 const echo: Field<{ sentAt: number; heldMs: number; beganAt: number } | null> = {
   isRest: true,
   read(rest) {
-    const [sentAt, heldMs, beganAt = 0] = list(rest);
+    const [sentAt, heldMs, beganAt] = list(rest);
     return sentAt === undefined ? null : { sentAt: uint(sentAt), heldMs: uint(heldMs), beganAt: uint(beganAt) };
   },
   write: (echo) => (echo === null ? [] : [echo.sentAt, echo.heldMs, echo.beganAt]),

@@ -5,8 +5,6 @@ import { list, uint } from './fields.js';
 import { codecOf, listOf, type MessageOf, textUpTo } from './layouts.js';
 
 export const SURVEYS_FROM = 120;
-/** Nodes of this wire version or a later one know these messages. */
-export const WIRE_WITH_SURVEYS = 3;
 /** The most channels in the result of a survey. A node that has more sends one extra, to show that its list is cut short. */
 export const SURVEY_CHANNELS_MAX = 10_000;
 export const NOTICE_BYTES_MAX = 64 * 1024;

@@ -1,48 +1,20 @@
 /** During a deploy, pages and routes run different releases of halod/ai. */
-import { execFile } from 'node:child_process';
-import { basename } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { Chat } from '@ai-sdk/react';
 import { createUIMessageStream } from 'ai';
-import { build, type PluginBuild } from 'esbuild';
 import * as current from '../../../lib/adapters/ai/index.js';
 import { connect } from '../../../lib/client/index.js';
 import { createToken } from '../../../lib/index.js';
-import { ROOT } from '../../architecture/sources.js';
 import { testWithHistory } from '../../compat/history.js';
-import { RELEASES } from '../../compat/releases.js';
+import { LAST_RELEASE, loadRelease } from '../../compat/releases.js';
 import { startNode, until } from '../../node/running.js';
 
 const secret = 'the token secret of this test, which is long';
 const user = 'alice';
 const PHOTO = { type: 'file', mediaType: 'image/png', url: `data:,${'A'.repeat(600_000)}` } as const;
 
-/** The adapter's first release, which imports nothing but types from the rest of halod. */
-async function loadFirstRelease(): Promise<typeof current> {
-  const { commit } = RELEASES.find(({ version }) => version === '1.0.0-rc.5')!;
-  const output = new URL('first-release.mjs', import.meta.url);
-  const setup = (plugin: PluginBuild): void => {
-    plugin.onResolve({ filter: /^\.\// }, ({ path }) => ({ path: basename(path, '.js'), namespace: 'git' }));
-    plugin.onLoad({ filter: /./, namespace: 'git' }, async ({ path }) => {
-      const shown = await promisify(execFile)('git', ['show', `${commit}:lib/adapters/ai/${path}.ts`], { cwd: ROOT });
-      return { contents: shown.stdout, loader: 'ts' };
-    });
-  };
-  await build({
-    entryPoints: ['./index.js'],
-    outfile: fileURLToPath(output),
-    bundle: true,
-    format: 'esm',
-    external: ['ai'],
-    plugins: [{ name: 'git', setup }],
-  });
-  return import(output.href);
-}
-
 for (const server of ['old', 'new'] as const) {
   testWithHistory(`old and new pages share questions, attachments and stops through the ${server} route`, async (t) => {
-    const releases = { old: await loadFirstRelease(), new: current };
+    const releases = { old: await loadRelease<typeof current>(LAST_RELEASE, 'adapters/ai/index.js'), new: current };
     const node = await startNode(t, { tokenSecret: secret, slots: 64 });
     let stops = 0;
     const generate = (signal: AbortSignal) =>

@@ -226,17 +226,17 @@ test('an attempt that surely stored nothing does not count', (t) => {
   t.deepEqual(new Tab(browser).connect('ann').answer('forbidden').unsent, ['a forbidden']);
 });
 
-for (const [code, text] of [
+for (const [code, subcode] of [
   ['copies'],
   ['unavailable'],
   ['overloaded'],
   ['starting'],
-  ['timeout', 'the application did not answer'],
-] as [ErrorCode, string?][]) {
+  ['timeout', 'app-timeout'],
+] as [ErrorCode, ErrorSubcode?][]) {
   test(`a message stays through minutes of \`${code}\`, also if the attempts of two tabs overlap, and each tab says why once`, (t) => {
     const browser = new Browser();
     const tabs = [new Tab(browser).connect('ann').write('a', 'b').idle(2_000), new Tab(browser).connect('ann')];
-    for (let round = 0; round < 50; round++) for (const tab of tabs) tab.answer(code, text).idle(3_000);
+    for (let round = 0; round < 50; round++) for (const tab of tabs) tab.answer(code, code, subcode).idle(3_000);
     t.deepEqual(tabs[0]!.answer().answer().outcomes, ['stored', 'stored']);
     for (const tab of tabs) t.deepEqual([tab.unsent, tab.heldUp], [[], [code]]);
   });
@@ -253,7 +253,6 @@ test('`unauthorized` ends a message only if no login would help', (t) => {
   const unsentAfter = (text: string, subcode?: ErrorSubcode): string[] =>
     new Tab(new Browser()).connect('ann').write('a').answer('unauthorized', text, subcode).unsent;
   t.deepEqual(unsentAfter('only for apps', 'needs-api-key'), ['a unauthorized']);
-  t.deepEqual(unsentAfter('publishing needs the API key'), ['a unauthorized']);
   t.deepEqual(unsentAfter('refused by the application; if an API key was sent, it is wrong'), []);
 });
 

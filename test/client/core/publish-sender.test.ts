@@ -542,8 +542,8 @@ for (const [firstError, outcome] of [
 
 test('a message with `keep: false` is sent even if a callback publishes it during a flush', (t) => {
   const { s } = connected();
-  // these messages fail as soon as their frame is full, because the node does not support keys
-  s.core.manager.main!.knowsKeys = false;
+  // these messages fail as soon as their frame is full, because they are too large for the node
+  s.core.manager.main!.messageSize = 1_000;
   const keyed = { channel: 'a', kind: 'ephemeral', key: 'k', data: '1'.repeat(60_000) } as const;
   s.core.publish(keyed, () => s.core.publish({ channel: 'a', kind: 'ephemeral', data: '2' }, () => {}, s.now), s.now);
   for (let i = 0; i < 5; i++) s.core.publish(keyed, () => {}, s.now);

@@ -52,12 +52,9 @@ function refuse(response: ServerResponse, status: number, body = '<html>no</html
   return true;
 }
 
-/** As a node of the previous release, which knows neither `hello` nor reading with POST. */
-const AS_EARLIER_RELEASE: Intercept = ({ method, url }, response) => {
-  const error = (code: string): string => JSON.stringify({ error: { code, message: code, retry: false } });
-  if (url!.includes('hello=')) return refuse(response, 400, error('bad-request'));
-  return method === 'POST' && !url!.startsWith('/v1/publish') && refuse(response, 405, error('method-not-allowed'));
-};
+/** As a proxy that lets only publishes use POST. */
+const REFUSES_POST: Intercept = ({ method, url }, response) =>
+  method === 'POST' && !url!.startsWith('/v1/publish') && refuse(response, 405);
 
 for (const transport of ['sse', 'poll'] as const) {
   test(`over ${transport}, no status of a proxy ends the client, a subscription or a publish`, async (t) => {
@@ -79,27 +76,12 @@ for (const transport of ['sse', 'poll'] as const) {
     );
   });
 
-  for (const user of ['ann', '']) {
-    test(`over ${transport}, the user "${user}" reaches a node of the previous release behind its proxy`, async (t) => {
-      const { node, proxy, client } = await behindProxy(t, transport, { authenticate: () => ({ user }) });
-      proxy.intercept = (request, response) =>
-        /^\/(?:livez|v1\/user)/.test(request.url!) ? refuse(response, 404) : AS_EARLIER_RELEASE(request, response);
-      const { got } = read(client, 'room');
-      await node.publish('room', 'hi');
-      await until(() => got.length > 0);
-      client.on('message', ({ data }) => got.push(data));
-      await node.publish(user === '' ? 'room' : `@${user}`, 'more');
-      await until(() => got.length > 1);
-      t.deepEqual(got, ['hi', 'more']);
-    });
-  }
-
-  for (const isEarlier of [false, true]) {
-    const where = isEarlier ? 'from a node of the previous release' : 'with one request';
+  for (const refusesPost of [false, true]) {
+    const where = refusesPost ? 'through a proxy that refuses POST' : 'with one request';
     test(`over ${transport}, a client reads 128 channels with long names and different starts ${where}`, async (t) => {
       const authorize = (_who: unknown, _action: unknown, channel: string): boolean => !channel.startsWith('77');
       const { node, proxy, client } = await behindProxy(t, transport, { authorize });
-      if (isEarlier) proxy.intercept = AS_EARLIER_RELEASE;
+      if (refusesPost) proxy.intercept = REFUSES_POST;
       const names = Array.from({ length: 127 }, (_, i) => `${i}${'ü'.repeat(120)}`);
       const starts = [{ after: 'start' }, { last: 1 }, {}];
       for (const name of names.slice(0, 3)) for (const data of ['a', 'b']) await node.publish(name, data);
@@ -112,7 +94,7 @@ for (const transport of ['sse', 'poll'] as const) {
       const all = (): string => readers.map(({ got }) => got.join('')).join();
       await until(() => all().length >= expected.length && own.length > 0);
       t.deepEqual([all(), own], [expected, ['c']]);
-      if (!isEarlier) await until(() => proxy.open === 1, 'a single open request');
+      if (!refusesPost) await until(() => proxy.open === 1, 'a single open request');
     });
   }
 }

@@ -77,15 +77,13 @@ test('an answer names the nodes that it lacks, and has the share of the others',
   const { cluster, nodes, ask, read } = threeNodes();
   for (const node of nodes) read(node, 'bob', 'room');
   cluster.run(100);
-  nodes[0].core.onLinkUp(nodes[1].core.id, nodes[1].core.generation, cluster.now, undefined, 2);
   cluster.cut(nodes[0], nodes[2]);
   const { users, missing } = await ask((all) => all.users({}));
-  t.like(users, [{ user: 'bob', connections: 1 }]);
-  t.deepEqual(missing, [
-    { node: nodes[1].core.id, why: 'not-upgraded' },
-    { node: nodes[2].core.id, why: 'silent' },
-  ]);
-  t.regex((await ask((all) => all.why('ann', 'room'))).message, /\(without an answer from .*, .*\)\.$/);
+  t.like(users, [{ user: 'bob', connections: 2 }]);
+  t.deepEqual(missing, [{ node: nodes[2].core.id, why: 'silent' }]);
+  t.true(
+    (await ask((all) => all.why('ann', 'room'))).message.endsWith(`(without an answer from ${nodes[2].core.id}).`),
+  );
 });
 
 test('a question that a node cannot read makes it missing, and harms no node', (t) => {

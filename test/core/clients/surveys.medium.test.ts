@@ -79,12 +79,6 @@ test('a node that is alive but out of reach makes the survey fail, and one that 
   t.deepEqual(ask({ type: 'list-channels', match: '*' }), { a: 2 });
 });
 
-test('a node of an earlier release is not asked', (t) => {
-  const { cluster, nodes, ask } = threeNodes();
-  nodes[0].core.onLinkUp(nodes[1].core.id, nodes[1].core.generation, cluster.now, undefined, 2);
-  t.is(ask({ type: 'list-channels', match: '*' }), 'not-upgraded');
-});
-
 test('a survey fails as soon as a link that has lost its question is replaced', (t) => {
   const { cluster, nodes, ask } = threeNodes();
   const askedAt = cluster.now;

@@ -18,7 +18,7 @@ function createNetwork(): PeerNetwork {
 test('what a peer sends just after a long silence may have waited in the link, but not what follows', (t) => {
   const network = createNetwork();
   const peer = 'peer' as NodeId;
-  network.onLinkUp(peer, 3, 0);
+  network.onLinkUp(peer, 0);
   const mayBeOldAt = (now: number): boolean => {
     network.onHeard(peer, now, Number.NEGATIVE_INFINITY);
     return network.mayHaveOldFrames(peer, now);
@@ -28,7 +28,7 @@ test('what a peer sends just after a long silence may have waited in the link, b
 
 test('the first frames after a lapse of the lease may be old, however short the silence', (t) => {
   const network = createNetwork();
-  network.onLinkUp(A, 3, 0);
+  network.onLinkUp(A, 0);
   const mayBeOldAt = (now: number): boolean => {
     network.onHeard(A, now, 1_900);
     return network.mayHaveOldFrames(A, now);

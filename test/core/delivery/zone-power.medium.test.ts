@@ -101,17 +101,6 @@ for (const others of [['west'], ['west', 'west'], ['west', 'west', 'east']]) {
   });
 }
 
-test('a node reports a loss if one of 1.0.0-rc.4 relies on it to excuse damage', (t) => {
-  const cluster = new Zones();
-  const { id, channels } = cluster.nodes[1]!.core;
-  const stamp = channels.store.stampAt(cluster.now);
-  for (const name of [`damaged ${cluster.nodes[0]!.core.id}`, `trusted ${id}`])
-    channels.store.faults.merge([name, stamp]);
-  channels.writeNotes();
-  cluster.run(2_000);
-  for (const { core } of cluster.live) t.is(core.channels.store.faults.lostUpTo, stamp);
-});
-
 test('what a zone has acknowledged alone survives its power failure', (t) => {
   for (const damage of [TORN, WHOLE]) {
     const cluster = new Zones();

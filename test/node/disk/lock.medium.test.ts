@@ -1,6 +1,5 @@
 /** The lock of a directory for history: at most one process holds it, even if several start at once. */
 import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { chmod, mkdir, mkdtemp, readdir, realpath, rename, rm, symlink } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -12,7 +11,6 @@ import { lockDirectory } from '../../../lib/node/disk/lock.js';
 import { testOnUnix } from '../../needs.js';
 
 const IN_USE_HERE = { message: /is used by another node in this process; close that node first$/ };
-const IN_USE = { message: /is used by another process$/ };
 
 async function makeDirectory(t: ExecutionContext): Promise<string> {
   const directory = await realpath(await mkdtemp(join(tmpdir(), 'halod-')));
@@ -58,17 +56,6 @@ testOnUnix('a lock is found through any path, and with any temporary directory',
     await lock.release();
   }
   t.is((await readdir(root, { recursive: true })).length, 3, 'no socket or link is left');
-});
-
-testOnUnix('the lock of an older release on a long path is respected', async (t) => {
-  const long = join(await makeDirectory(t), 'd'.repeat(120));
-  await mkdir(long);
-  const hash = createHash('sha256').update(long).digest('hex').slice(0, 16);
-  const old = createServer((socket) => socket.destroy()).listen(join(tmpdir(), `halod-${hash}-00000000`));
-  t.teardown(() => void old.close());
-  await once(old, 'listening');
-  await t.throwsAsync(lockDirectory(long), IN_USE);
-  t.deepEqual(await readdir(long), []);
 });
 
 testOnUnix('a lock that cannot be checked is named in the error', async (t) => {

@@ -187,7 +187,8 @@ test('large messages survive a restart and a restore, also after the limit is lo
   const folder = await makeDirectory(t);
   const [original, restored, backup] = [join(folder, 'original'), join(folder, 'restored'), join(folder, 'backup')];
   const node = await startNode(t, { ...RAISED, data: original });
-  const sent = ['small', TEXT, BYTES, POINTS];
+  // more than a client's queue holds at the default limit
+  const sent = ['small', TEXT, BYTES, POINTS, TEXT, TEXT, TEXT];
   for (const data of sent) await node.publish('room', data);
   t.like(await run(['backup', backup, '--node', node.url]), { code: 0 });
   await node.close();
@@ -195,7 +196,12 @@ test('large messages survive a restart and a restore, also after the limit is lo
   for (const data of [original, restored]) {
     const lowered = await startNode(t, { slots: 16, data, historyBytes: 16 * SIZE });
     t.true(areSame((await lowered.history('room')).messages, sent));
-    t.true((await call(lowered, '/v1/backup')).body.includes('"format":6'));
+    const seen: { data: unknown }[] = [];
+    clientOf(t, lowered.url)
+      .subscribe('room', { after: 'start' })
+      .on('message', (message) => seen.push(message));
+    await until(() => seen.length === sent.length, 'all messages');
+    t.true(areSame(seen, sent));
     await lowered.close();
   }
 });

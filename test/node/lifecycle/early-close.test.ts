@@ -52,13 +52,6 @@ for (const end of ['fails', 'is aborted']) {
   });
 }
 
-test.serial('a closed node keeps no port that it is asked to share', async (t) => {
-  const [node, port] = [await startNode(t), await freePort()];
-  await node.close();
-  await node.share('127.0.0.1', port);
-  await t.notThrowsAsync(checkFree('127.0.0.1', port));
-});
-
 test('a subscription that is made after the node has closed ends, and so does its loop', async (t) => {
   const node = await startNode(t);
   await node.close();

@@ -7,7 +7,7 @@
 import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/cluster/peer-network.js';
 import { ClusterLoad } from '../../../lib/core/cluster/scaling/cluster-load.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
-import type { LoadReport } from '../../../lib/wire/peer/load-report.js';
+import type { UseReport } from '../../../lib/wire/peer/load-report.js';
 import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import type { SeededRandom } from '../world-random.js';
 import type { Demand, DemandFault } from './demand.js';
@@ -146,7 +146,7 @@ export class ScaledCluster {
   #report(): void {
     const serving = this.#serving();
     const ids = serving.map((node) => node.id);
-    const reports: [NodeId, LoadReport][] = serving.map((node) => {
+    const reports: [NodeId, UseReport][] = serving.map((node) => {
       const clients = Math.round(node.clients + node.broken.reduce((sum, { count }) => sum + count, 0));
       const used = { clients, cpu: Math.min(1, node.cpu), traffic: 0, history: 0 };
       return [node.id, node.load.report(used, ids, this.now)];

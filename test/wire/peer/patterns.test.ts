@@ -15,7 +15,6 @@ const PULL = { type: 'pattern-pull', req: 1, iteration: 'i', stream: 2, opening:
 
 test('each message has its layout', (t) => {
   const layouts: [PatternMessage, unknown[]][] = [
-    [PULL, [161, 1, 'i', 2, null, 3, 4]],
     [{ ...PULL, progress: { name: 'n', round: 5, mergedUpTo: 6 } }, [161, 1, 'i', 2, null, 3, 4, ['n', 5, 6]]],
     [{ type: 'pattern-notes', notes: [['missed', 7]] }, [169, [['missed', 7]]]],
     [{ type: 'pattern-notes', notes: [], isStarting: true }, [169, [], true]],

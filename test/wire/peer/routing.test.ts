@@ -63,16 +63,19 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
   [{ type: 'answers', bytes: Buffer.from('ab', 'hex') }, '9238c401ab'],
   [{ type: 'move-ask', waiting: 7 }, '923c07'],
   [{ type: 'move-grant', count: 7, spreadMs: 250 }, '933d07ccfa'],
-  // from an older node
   [{ type: 'fault' }, '9140'],
-  [{ type: 'load', connections: 70_000, report: null }, '923ece00011170'],
   [
     {
       type: 'load',
       connections: 7,
-      report: { use: { clients: 0.5, cpu: 1.25, traffic: 0, history: 0.001 }, nodesNeeded: 3, nodesEnough: 4 },
+      report: {
+        use: { clients: 0.5, cpu: 1.25, traffic: 0, history: 0.001 },
+        nodesNeeded: 3,
+        nodesEnough: 4,
+        clients: { clients: 8, room: 9, crowds: ['a'] },
+      },
     },
-    '983e07cd01f4cd04e200010304',
+    '9b3e07cd01f4cd04e2000103040809a161',
   ],
   [{ type: 'time', sentAt: 7, time: 9, echo: { sentAt: 5, heldMs: 3, beganAt: 5 } }, '963f0709050305'],
 ];

@@ -11,7 +11,6 @@ import {
   IF_LOGGED_OUT,
   type Revocation,
   type RevocationMessage,
-  WIRE_WITH_LOGOUTS,
 } from '../../../wire/peer/revocations.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
 import type { PeerRequest } from '../../runtime/peer-requests.js';
@@ -60,7 +59,7 @@ export class RevocationSpread {
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void): void {
     const entry = this.#parts.revocations.add(request);
     this.#apply([entry]);
-    const { self, directory, network, ports, requests } = this.#parts;
+    const { self, directory, ports, requests } = this.#parts;
     const asksApp = isLogout(entry) || (entry.kind === 'refresh' && ports.chooseAgain !== undefined);
     const toAll: PeerRequest<Merged> = {
       send: (to, req) => {
@@ -71,12 +70,9 @@ export class RevocationSpread {
       timeoutMs: asksApp ? ASKING_APP_MS : REVOKE_TIMES.answerMs,
       endsOn: ['link-down'],
     };
-    requests.askAll([...directory.livePeers(), self], toAll, (confirmed, missing) => {
-      const ignores = (node: NodeId): boolean =>
-        isLogout(entry) && (network.wireOf(node) ?? WIRE_WITH_LOGOUTS) < WIRE_WITH_LOGOUTS;
-      const ignoring = [...confirmed.keys()].filter(ignores).length;
-      answer({ nodes: confirmed.size - ignoring, missing: missing.size + ignoring });
-    });
+    requests.askAll([...directory.livePeers(), self], toAll, (confirmed, missing) =>
+      answer({ nodes: confirmed.size, missing: missing.size }),
+    );
   }
 
   #apply(added: readonly Revocation[]): void {

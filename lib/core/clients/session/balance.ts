@@ -53,7 +53,7 @@ export class ClientBalance {
   readonly #parts: BalanceParts;
   /** The most sessions that this node has file descriptors for. */
   readonly #clientsMax: number;
-  /** Nodes of earlier releases are missing here. They redirect every reader to its home, so they only get readers whose home they are. */
+  /** A peer that has not reported yet is missing here, and only gets readers whose home it is. */
   readonly #peers = new Map<NodeId, PeerClients>();
   /** The crowds that this node has found, and until when each counts as one. */
   readonly #crowds = new Map<string, number>();
@@ -97,7 +97,7 @@ export class ClientBalance {
     return this.#clientCount >= this.#clientsMax;
   }
 
-  /** Nodes of earlier releases do not say whether they have room, so they are assumed to. */
+  /** A peer that has not reported yet is assumed to have room. */
   get hasRoomElsewhere(): boolean {
     return this.#parts.directory.reachablePeers().some(({ id }) => this.#peers.get(id)?.report.room !== 0);
   }
@@ -177,7 +177,7 @@ export class ClientBalance {
 
   // reports
 
-  /** `report`: undefined from a node of an earlier release, or if the peer is gone. */
+  /** `report`: undefined if the peer is gone. */
   onReport(from: NodeId, report: ClientsReport | undefined): void {
     const previous = this.#peers.get(from)?.report;
     if (report === undefined) this.#peers.delete(from);

@@ -5,7 +5,7 @@
  * the highest, so that all nodes, even one that has just joined, give the same answer.
  */
 import type { NodeId } from '../../../wire/ids.js';
-import type { LoadReport, NodeUse } from '../../../wire/peer/load-report.js';
+import type { NodeUse, UseReport } from '../../../wire/peer/load-report.js';
 import { explain } from './explain.js';
 import { FILL_AFTER_SHRINKING, neededNodes } from './needed-nodes.js';
 import type { ScalingOptions } from './options.js';
@@ -31,7 +31,7 @@ export class ClusterLoad {
   readonly #options: ScalingOptions;
   readonly #copies: number;
   /** The latest report of each node, including this one. */
-  readonly #reports = new Map<NodeId, LoadReport>();
+  readonly #reports = new Map<NodeId, UseReport>();
   /** A sliding minimum of the nodes needed in the last `riseMs`, kept as the maximum of the negated numbers. */
   readonly #negatedNeeds: SlidingMax;
   /** The highest value of that minimum in the last `fallMs`. */
@@ -50,20 +50,19 @@ export class ClusterLoad {
     this.#enough = new SlidingMax(options.fallMs);
   }
 
-  get ownReport(): LoadReport | undefined {
+  get ownReport(): UseReport | undefined {
     return this.#reports.get(this.#self);
   }
 
-  /** `report`: null from a node with an older version, which sends none. */
-  onReport(from: NodeId, report: LoadReport | null): void {
-    if (report !== null) this.#reports.set(from, report);
+  onReport(from: NodeId, report: UseReport): void {
+    this.#reports.set(from, report);
   }
 
   /**
    * This node's report for the others. `used` is in the units of `targets`, not a fraction of them. `loadedNodes`: the nodes
    * that share the load, including this one.
    */
-  report(used: NodeUse, loadedNodes: readonly NodeId[], now: number): LoadReport {
+  report(used: NodeUse, loadedNodes: readonly NodeId[], now: number): UseReport {
     const { targets } = this.#options;
     const use = {
       clients: used.clients / targets.clients,

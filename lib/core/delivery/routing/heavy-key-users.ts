@@ -2,7 +2,7 @@
  * Stops a user from filling this node with replicated keys. Only a channel's owner can refuse a key, and the owner may
  * have room when a copy has none. So each node reports the users whose keys take too much of its memory, and its peers
  * refuse their keys too. A node that is far beyond its budget has them refuse all keys. The reports are
- * ephemeral messages, which earlier releases ignore.
+ * ephemeral messages.
  */
 
 import type { Entry } from '../../../wire/entry/entry.js';

@@ -19,7 +19,7 @@ import { type EntryBytes, lengthOf } from '../../../wire/entry/entry-head.js';
 import { readAgain, readForwarded } from '../../../wire/entry/entry-reader.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { AnswersReader } from '../../../wire/peer/answers.js';
-import { type Forward, ForwardsReader, WIRE_WITH_STALL_FLAG } from '../../../wire/peer/forwards.js';
+import { type Forward, ForwardsReader } from '../../../wire/peer/forwards.js';
 import { entryOfPosition } from '../../../wire/position/position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
@@ -70,9 +70,9 @@ const INVALID_DATA = refusal(
 );
 
 export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers'> {
-  readonly ports: Pick<BaseParts['ports'], 'onPublishAnswered' | 'admitLarge'>;
+  readonly ports: Pick<BaseParts['ports'], 'onPublishAnswered'>;
   readonly clock: Pick<ClusterClock, 'at'>;
-  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'linked' | 'wireOf'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'linked'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
   readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'>;
   readonly health: Pick<ClusterHealth, 'mayBeOutdatedFrom'> & {
@@ -274,9 +274,6 @@ export class PublishRouter {
 
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
-    // a character takes up to three bytes
-    const refused = request.data.length * 3 > LIMITS.dataBytesMax && this.#parts.ports.admitLarge?.(request);
-    if (refused) return request.done(refused);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
     if (this.#parts.health.lease.isLost(now)) return request.done(LEASE_LOST);
     if (!this.#userShares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
@@ -511,8 +508,7 @@ export class PublishRouter {
     const req = this.#forwarded.add(publish);
     // the age comes from the publisher and may be any number, but the peer closes the link unless it is a safe integer
     const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
-    const followsStall =
-      publish.followsStall && (this.#parts.network.wireOf(to) ?? WIRE_WITH_STALL_FLAG) >= WIRE_WITH_STALL_FLAG;
+    const { followsStall } = publish;
     this.#parts.network.forward(to, { req, hops, ageMs, followsStall, toNode: null, entry: publish });
   }
 }

@@ -5,14 +5,8 @@ import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { checkChannel } from '../../../wire/names.js';
-import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
-import {
-  type ChannelChoice,
-  type PatternMessageOf,
-  WIRE_WITH_RENEWALS,
-  WIRE_WITH_RETRIES,
-} from '../../../wire/peer/patterns.js';
+import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import type { LoneStart } from '../../cluster/lone-start.js';
 import { isOfSource } from '../../delivery/grants.js';
@@ -38,7 +32,7 @@ const PROMPT_CREATION_MS = 50;
 const LEASE_LOST = new HalodError('lease-lost', 'the lease has ended, and its messages may be with another worker');
 
 export interface GroupChange extends GroupSettings {
-  /** If the group has to be created, it begins this long before the call. An owner of an earlier release begins at the present. */
+  /** If the group has to be created, it begins this long before the call. */
   readonly lookbackMs?: number | undefined;
 }
 
@@ -58,10 +52,7 @@ export interface WorkBatch {
   readonly items: readonly PatternItem[];
   readonly receipt: string;
   readonly leaseMs: number;
-  /**
-   * The attempt number of each item, starting at 1. Absent if there are no items, or if the group's owner is too old to
-   * renew leases.
-   */
+  /** The attempt number of each item, starting at 1. Absent if there are no items. */
   readonly attempts?: readonly number[] | undefined;
 }
 
@@ -275,13 +266,9 @@ export class GroupCalls {
   /** Hands a page of the group's dead letters back to it. `cursor` is '' for the first. */
   retry(group: string, cursor: string, answer: ResultCallback<RetriedPage>): void {
     checkGroupName(group);
-    const { requests, reads } = this.#patterns;
     const onHeld: ResultCallback<GroupSettings> = (result) => {
       if (!result.ok) return answer(result);
-      // such a node would neither keep nor read the retry channel
-      const old = requests.owners().find((id) => (wireOf(this.#parts, id) ?? 0) < WIRE_WITH_RETRIES);
-      if (old !== undefined) return answer(failure(notUpgraded(`node ${old}`, 'retries of dead letters')));
-      new DeadLetterRetry(this.#parts, reads, group, result.value.choice).movePage(cursor, answer);
+      new DeadLetterRetry(this.#parts, this.#patterns.reads, group, result.value.choice).movePage(cursor, answer);
     };
     // writing the settings revives an abandoned group, whose jobs would not be kept
     this.#call(
@@ -327,11 +314,7 @@ export class GroupCalls {
       if (request === null) return done({ ok: false, error: NO_ANSWER });
       owner = this.#ownerOf(request.group);
       if (owner === undefined) return done({ ok: false, error: ASK_AGAIN });
-      const wire = wireOf(this.#parts, owner);
-      const lacking = featureLackingFor(request, wire ?? WIRE_WITH_RENEWALS);
-      if (lacking === null) this.#patterns.requests.ask(owner, readableBy(wire ?? WIRE_WITH_RENEWALS, request), done);
-      else if (wire === undefined) done({ ok: false, error: ASK_AGAIN });
-      else done(failure(notUpgraded("the group's node", lacking)));
+      this.#patterns.requests.ask(owner, request, done);
     };
     const explain: ResultCallback<GroupAnswer> = (result) => {
       const cause =
@@ -342,34 +325,8 @@ export class GroupCalls {
   }
 }
 
-/** Undefined until the node has had a link. */
-export function wireOf({ self, network }: Pick<RequestParts, 'self' | 'network'>, node: NodeId): number | undefined {
-  return node === self ? WIRE_VERSIONS.wire : network.wireOf(node);
-}
-
 function settingsOf({ choice, leaseMs, whenFull, retries }: GroupAnswer): GroupSettings {
   return { choice, leaseMs, whenFull, ...attemptSettingsOf(retries) };
-}
-
-function readableBy(wire: number, request: GroupRequest): GroupRequest {
-  if (request.type !== 'group-put' || wire >= WIRE_WITH_RETRIES) return request;
-  return { ...request, whenFull: request.whenFull ?? undefined, retries: undefined, since: undefined };
-}
-
-function featureLackingFor(request: GroupRequest, wire: number): string | null {
-  if (wire < WIRE_WITH_RENEWALS && needsNewOwner(request)) return 'renewals and whenFull';
-  const setsAttempts = request.type === 'group-put' && Object.keys(attemptSettingsOf(request.retries)).length > 0;
-  return wire < WIRE_WITH_RETRIES && setsAttempts ? 'attempts and backoff' : null;
-}
-
-function notUpgraded(node: string, feature: string): HalodError {
-  return new HalodError('not-upgraded', `${node} runs a release without ${feature}; upgrade it`);
-}
-
-/** An older owner ignores the fields that it does not know, which would change the meaning of these requests. */
-function needsNewOwner(request: GroupRequest): boolean {
-  if (request.type === 'group-put') return request.whenFull === 'refuse';
-  return request.type === 'group-ack' && (request.keep?.length ?? 0) > 0;
 }
 
 function checkReceipt(receipt: string, ...indexLists: (readonly number[])[]): void {

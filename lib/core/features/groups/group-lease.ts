@@ -9,10 +9,7 @@ import type { SavedLease } from './saved-ledger.js';
 
 /** How much later the stored expiry is. The lease is stored again when half of this is left, which is still enough for a failover. */
 const SLACK_MS = 24_000;
-/**
- * Prefixes the stored receipt of a lease that has only a part of its batch left. An owner of an older release would
- * apply the worker's indexes to the wrong tasks, so the prefix keeps it from finding the lease.
- */
+/** 1.0.0 has put this before the stored receipt of a lease that had only a part of its batch left. */
 const PARTIAL_MARK = '~';
 
 export interface LeaseTerms {
@@ -48,7 +45,7 @@ export class GroupLease<Task> {
 
   static fromSaved<Task>([receipt, expiresAt, renewal]: SavedLease, groupLeaseMs: number): GroupLease<Task> {
     const terms = {
-      receipt: renewal === undefined ? receipt : receipt.replace(PARTIAL_MARK, ''),
+      receipt: receipt.replace(PARTIAL_MARK, ''),
       id: renewal?.id,
       durationMs: renewal?.ms ?? groupLeaseMs,
       isRenewable: renewal !== undefined,
@@ -131,8 +128,7 @@ export class GroupLease<Task> {
   toSaved(): SavedLease {
     this.#writtenUntil = this.#expiresAt + (this.#isRenewable ? SLACK_MS : 0);
     if (!this.#isRenewable) return [this.receipt, this.#writtenUntil];
-    const receipt = this.#indexes === undefined ? this.receipt : PARTIAL_MARK + this.receipt;
-    return [receipt, this.#writtenUntil, { ms: this.durationMs, id: this.#id, indexes: this.#indexes }];
+    return [this.receipt, this.#writtenUntil, { ms: this.durationMs, id: this.#id, indexes: this.#indexes }];
   }
 
   /** Call it when the latest result of `toSaved` has been committed. */

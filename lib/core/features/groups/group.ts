@@ -10,7 +10,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { gapItem } from '../../../wire/peer/pattern-items.js';
-import { type ChannelChoice, type PatternMessageOf, WIRE_WITH_RETRIES } from '../../../wire/peer/patterns.js';
+import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import { isLive } from '../../cluster/membership/types.js';
@@ -21,7 +21,7 @@ import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply, type RequestParts } from '../patterns/requests.js';
 import { retriesOf } from './attempts.js';
-import { NO_ATTEMPT, wireOf } from './calls.js';
+import { NO_ATTEMPT } from './calls.js';
 import { DeadLetterWriter } from './dead-letter-writer.js';
 import { DeepChannels } from './deep-channels.js';
 import { GroupLedger } from './ledger.js';
@@ -50,15 +50,11 @@ const GRACE = { ms: TIMEOUTS.renewalMs + 500, afterLossMs: 20_000 } as const;
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
-/** The settings in an answer to the node `to`. */
-export function settingsFor(
-  parts: GroupParts,
-  to: NodeId,
+/** The settings as an answer has them. */
+export function settingsInAnswer(
   settings: GroupSettings,
 ): GroupSettings & Pick<PatternMessageOf<'group-answer'>, 'batch' | 'retries'> {
-  return (wireOf(parts, to) ?? 0) < WIRE_WITH_RETRIES
-    ? settings
-    : { ...settings, batch: null, retries: retriesOf(settings) };
+  return { ...settings, batch: null, retries: retriesOf(settings) };
 }
 
 export interface GroupParts extends StorageParts, Pick<RequestParts, 'membership' | 'network'> {
@@ -316,9 +312,9 @@ export class Group {
   /** If the call is a retry of one that got a batch, gives it the same batch and returns true. */
   #repeat(call: Call<NextRequest>, time: number): boolean {
     const { receipt, worker } = call.request;
-    const lease = this.#ledger.leaseOf(receipt, worker?.id || undefined);
+    const lease = this.#ledger.leaseOf(receipt, worker.id || undefined);
     if (lease === undefined) return false;
-    if (worker?.id) lease.repeat(time);
+    if (worker.id) lease.repeat(time);
     this.#writer.answerAfterSave({ ...call, request: { ...call.request, receipt: lease.receipt } });
     return true;
   }
@@ -342,10 +338,10 @@ export class Group {
   }
 
   #lease({ receipt, limit, worker }: NextRequest, workers: number, time: number): boolean {
-    const id = worker?.id || undefined;
-    const durationMs = worker?.leaseMs || this.#settings.leaseMs;
-    const terms = { receipt, id, durationMs, isRenewable: Boolean(id ?? worker?.leaseMs) };
-    return this.#ledger.lease(terms, { messages: limit, channels: worker?.concurrency || limit, workers }, time);
+    const id = worker.id || undefined;
+    const durationMs = worker.leaseMs || this.#settings.leaseMs;
+    const terms = { receipt, id, durationMs, isRenewable: Boolean(id ?? worker.leaseMs) };
+    return this.#ledger.lease(terms, { messages: limit, channels: worker.concurrency || limit, workers }, time);
   }
 
   /** Whether the ledger has all messages that were published before the call. */
@@ -357,7 +353,7 @@ export class Group {
     const status = this.#ledger.statusAt(this.#clusterTime);
     this.#deepChannels.count(status.upTo, (skipped) => {
       if (!skipped.ok) return reply.refuse(skipped.error);
-      const settings = settingsFor(this.#parts, reply.to, this.#settings);
+      const settings = settingsInAnswer(this.#settings);
       reply.send({ type: 'group-answer', ...settings, ...status, open: status.open + skipped.value, items: [] });
     });
   }

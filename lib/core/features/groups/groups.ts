@@ -10,7 +10,7 @@ import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
 import { Selection } from '../patterns/selection.js';
 import { attemptSettingsOf } from './attempts.js';
-import { Group, type GroupParts, NO_STATUS, settingsFor } from './group.js';
+import { Group, type GroupParts, NO_STATUS, settingsInAnswer } from './group.js';
 import type { GroupHolds } from './holds.js';
 import { mismatchOf } from './names.js';
 import { emptyLedger } from './saved-ledger.js';
@@ -91,7 +91,7 @@ export class Groups {
     const isRunning = running?.isCurrent;
     const answer = (isHeld: boolean): void =>
       isHeld
-        ? reply.send({ type: 'group-answer', ...settingsFor(this.#parts, reply.to, settings), ...NO_STATUS, items: [] })
+        ? reply.send({ type: 'group-answer', ...settingsInAnswer(settings), ...NO_STATUS, items: [] })
         : reply.refuse();
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger: emptyLedger(after) }), settings }, (result) => {

@@ -5,7 +5,7 @@
  */
 
 import type { NodeId } from '../../../wire/ids.js';
-import { encodeHolds, type Hold, type HoldMessage, WIRE_WITH_HOLDS } from '../../../wire/peer/holds.js';
+import { encodeHolds, type Hold, type HoldMessage } from '../../../wire/peer/holds.js';
 import type { Directory } from '../../cluster/directory.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { ChannelStore } from '../../log/storage/store.js';
@@ -55,17 +55,16 @@ export class HoldSpread {
 
   /** `done` gets true once retention obeys the hold on all nodes. */
   confirm(hold: Hold, done: (ok: boolean) => void): void {
-    const { directory, network, requests } = this.#parts;
+    const { directory, requests } = this.#parts;
     const request: PeerRequest<Extract<HoldMessage, { type: 'hold-stored' }>> = {
       send: (to, req) => this.#send(to, { type: 'hold', req, hold }),
       answerTypes: ['hold-stored'],
       timeoutMs: ANSWER_MS,
       endsOn: ANY_LINK_EVENT,
     };
-    const peers = directory.livePeers().filter((id) => (network.wireOf(id) ?? WIRE_WITH_HOLDS) >= WIRE_WITH_HOLDS);
     // one node may stay silent: it cannot commit without a peer, and that peer sends it the hold first
     const silentMax = this.#store.options.acks > 1 ? 1 : 0;
-    requests.askAll(peers, request, (_, missing) => done(missing.size <= silentMax));
+    requests.askAll(directory.livePeers(), request, (_, missing) => done(missing.size <= silentMax));
   }
 
   /**
@@ -160,6 +159,7 @@ export class HoldSpread {
 
   #send(to: NodeId, message: HoldMessage): void {
     const { network } = this.#parts;
-    if ((network.wireOf(to) ?? 0) >= WIRE_WITH_HOLDS) network.send(to, encodeHolds(message));
+    // a peer's first link begins with all holds
+    if (network.hasHadLink(to)) network.send(to, encodeHolds(message));
   }
 }

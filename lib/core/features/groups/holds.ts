@@ -1,6 +1,6 @@
 /**
  * On the owner of a group: derives the group's hold, which tells retention what to keep, from the group's committed
- * state. That state is the only source of truth, so a failover, a restored backup and a group from an earlier release
+ * state. That state is the only source of truth, so a failover and a restored backup
  * need no special handling. See docs/design/waiting-work.md.
  */
 

@@ -4,7 +4,7 @@
  *
  *   (stampDelta rank tries lease)*
  *
- * The times at which failed messages are due are a second text, in whole seconds, which earlier releases ignore:
+ * The times at which failed messages are due are a second text, in whole seconds:
  *
  *   latest  beforeLatest*
  */

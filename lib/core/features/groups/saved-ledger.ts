@@ -1,4 +1,4 @@
-/** The ledger as it is stored, in JSON. Nodes of 1.0.0-rc.3 read it too, and ignore what they do not know. */
+/** The ledger as it is stored, in JSON. */
 import type { LogId, Slot } from '../../../wire/ids.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { readRecords } from './open-records.js';
@@ -22,14 +22,13 @@ export interface SavedLedger {
   readonly leases: readonly SavedLease[];
   /** The number of dead letters. */
   readonly setAside: number;
-  /** The group is owed nothing up to this stamp. Ledgers that an earlier release has written lack it. */
+  /** The group is owed nothing up to this stamp. Old ledgers lack it. */
   readonly began?: number | undefined;
   /** What each `Recheck` still has to read, by its key. */
   readonly rechecks?: Readonly<Record<string, PlaceRange>> | undefined;
   /**
-   * The real ledger, if it has skipped messages of deferred channels (deep-channels.ts). An owner of an older release
-   * ignores this field. For such an owner, the fields above give a position before all open and skipped messages, so it
-   * redelivers messages instead of losing them.
+   * The real ledger, if it has skipped messages of deferred channels (deep-channels.ts). The fields above
+   * then give a position before all open and skipped messages.
    */
   readonly ahead?: SavedLedger & { readonly skipped: readonly ChannelCursor[] };
 }

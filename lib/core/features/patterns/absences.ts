@@ -16,9 +16,6 @@ import type { Repairs } from '../../log/faults/repairs.js';
 import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import type { NoteParts } from './parts.js';
 
-/** From these versions on, a returning node adds a gap if it has served alone, or together with other absent nodes. */
-const WIRE_WITH_APART_CHECK = { alone: 5, together: 6 } as const;
-
 const hashOf = (names: readonly string[]): number => hashText(names.join(), 0);
 
 export class Absences {
@@ -37,9 +34,9 @@ export class Absences {
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /**
    * The process of the peer that has fallen silent last, if all earlier failures are repaired. Only that process knows
-   * whether it has served apart or has merely stalled, so it decides on the gap if it returns and has this `wire`.
+   * whether it has served apart or has merely stalled, so it decides on the gap if it returns.
    */
-  #silentPeer: { readonly process: string; readonly wire: number } | null = null;
+  #silentPeer: string | null = null;
   /** This process has served on one side of a possible partition up to this stamp; infinity while it still does. */
   #apartUpTo = 0;
   /** The nodes for which the next read needs a `passed` note. */
@@ -115,10 +112,7 @@ export class Absences {
     const isSingleFault = earlier.every((id) => this.#repairs.isRepaired(id));
     const mayHaveAllCopies = earlier.length + 1 >= Math.max(2, copies);
     if (!isSingleFault || mayHaveAllCopies || acks === 1) this.#silentPeer = null;
-    else if (peer !== undefined && !this.#partitioned.has(peer)) {
-      const wire = WIRE_WITH_APART_CHECK[earlier.length === 0 ? 'alone' : 'together'];
-      this.#silentPeer = { process: this.#processOf(peer), wire };
-    }
+    else if (peer !== undefined && !this.#partitioned.has(peer)) this.#silentPeer = this.#processOf(peer);
   }
 
   #rememberStopped(): void {
@@ -158,9 +152,9 @@ export class Absences {
     this.#rememberStopped();
     // the peer needs the `passed` note to decide, and notes expire during a long absence
     const decidesItself = (id: NodeId): boolean =>
-      this.#processOf(id) === this.#silentPeer?.process &&
+      this.#processOf(id) === this.#silentPeer &&
       notes.stampOf({ kind: 'passed', node: id }) > 0 &&
-      (this.#parts.network.wireOf(id) ?? 0) >= this.#silentPeer.wire;
+      this.#parts.network.hasHadLink(id);
     const returned = owners.filter((id) => this.#partitioned.delete(id) && !decidesItself(id));
     const isGone = ([id, since]: [NodeId, number]): boolean =>
       this.#parts.membership.get(id) === undefined || notes.stampOf({ kind: 'forgot', node: id }) > since;
@@ -299,7 +293,7 @@ export class Absences {
     return this.#notes.ofKind('failed').flatMap(({ node, stamp }) => (stamp === at ? node : []));
   }
 
-  /** Identifies a node's current process. Other releases hash the same text for their `failed` notes. */
+  /** Identifies a node's current process. Other nodes hash the same text for their `failed` notes. */
   #processOf(id: NodeId): string {
     return `${id} ${this.#parts.membership.get(id)?.record.generation}`;
   }

@@ -8,9 +8,7 @@
  */
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
-import type { NodeId } from '../../../wire/ids.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
-import { WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
 import { horizonOf, type PatternPlace, withEpoch } from '../../../wire/position/pattern-position.js';
 import type { SharedNotes } from '../../log/faults/shared-notes.js';
 import type { NoteParts } from './parts.js';
@@ -22,21 +20,16 @@ import type { NoteParts } from './parts.js';
 const EPOCH_STAMPS = 18 * 3_600_000 * STAMPS_PER_MS;
 
 export class PositionEpochs {
-  readonly #parts: NoteParts;
   readonly #notes: SharedNotes;
   /** Caches each item's copy with the epoch. All readers must get the same object, so that it is encoded only once. */
   readonly #marked = new WeakMap<PatternItem, PatternItem>();
 
   constructor(parts: NoteParts) {
-    this.#parts = parts;
     this.#notes = parts.notes;
   }
 
   /** Call it just before recording the gap for a rollback. Readers whose positions are before the epoch get that gap. */
-  begin(owners: readonly NodeId[]): void {
-    const { self, network } = this.#parts;
-    // an earlier release would give out positions without the epoch
-    if (owners.some((id) => id !== self && (network.wireOf(id) ?? 0) < WIRE_WITH_LATE_PLACES)) return;
+  begin(): void {
     const stamp = this.#notes.takeStamp();
     this.#notes.raise({ kind: 'epoch', at: stamp }, stamp);
   }

@@ -38,7 +38,7 @@ export class GapClaims {
     return claim !== undefined && !this.#isOwn(claim);
   }
 
-  /** Whether this stream may lack a gap that the reader is owed. A claim of an earlier release names no owners, so it never matches. */
+  /** Whether this stream may lack a gap that the reader is owed. */
   mayLackGap(position: PatternPlace): boolean {
     if (!this.isForeign(position)) return false;
     return this.#haveOwnersChanged || streamOf(position)!.slice(-LENGTHS.owners) !== this.#owners;

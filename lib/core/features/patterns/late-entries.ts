@@ -9,7 +9,7 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
-import { type LatePlace, WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
+import type { LatePlace } from '../../../wire/peer/patterns.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import { hashText } from '../../cluster/membership/hash.js';
 import { type FaultNote, nameOf } from '../../log/faults/notes.js';
@@ -144,13 +144,12 @@ export class LateEntries {
   }
 
   #canShare({ own, place }: Pick<LateRecord, 'own' | 'place'>): boolean {
-    const { self, network, health, slices } = this.#parts;
+    const { self, health, slices } = this.#parts;
     const owners = this.#requests.owners();
     if (this.#noted.size >= NOTES_MAX || this.#sharedCount >= NOTES_MAX / owners.length) return false;
-    const areUpgraded = owners.every((id) => id === self || (network.wireOf(id) ?? 0) >= WIRE_WITH_LATE_PLACES);
     // until the note has reached the slot's owner, readers must get the entry from this node
     const isAsked = owners.includes(self) && health.lease.isValid(slices.now);
-    return areUpgraded && (own === null || (isAsked && this.#isHolderOf(place)));
+    return own === null || (isAsked && this.#isHolderOf(place));
   }
 
   #addPrivate(record: LateRecord): void {

@@ -53,12 +53,6 @@ export class LatePlaces {
     return first === undefined && place.rank !== RANKS.rollback;
   }
 
-  /** An owner of an earlier release does not say when an entry was known, so all readers get it at its later place. */
-  addSuperseded(own: PatternPlace): void {
-    if (!this.#knownAt.has(keyOf(own))) this.#knownAt.set(keyOf(own), Number.POSITIVE_INFINITY);
-    this.#upTo = Math.max(this.#upTo, own.stamp);
-  }
-
   /** The horizon with which a reader continues from this position. All owners have reported the late entries known by `knownUpTo`. */
   horizonAt(position: PatternPlace, knownUpTo: number): Horizon {
     let stamp = horizonOf(position);

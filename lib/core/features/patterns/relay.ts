@@ -12,7 +12,6 @@ import {
   encodePattern,
   type PatternMessage,
   type PatternMessageOf,
-  WIRE_WITH_RELAY,
 } from '../../../wire/peer/patterns.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { BaseParts } from '../../host/base-parts.js';
@@ -39,8 +38,7 @@ export class PatternRelay {
     if (!network.isUnreachable(to)) return undefined;
     const proven = this.#hops.get(to);
     if (proven !== undefined && network.linked.has(proven)) return proven;
-    if ((network.wireOf(to) ?? WIRE_WITH_RELAY) < WIRE_WITH_RELAY) return undefined;
-    const candidates = [...network.linked].filter((id) => id !== to && this.#knowsRelay(id));
+    const candidates = [...network.linked].filter((id) => id !== to);
     return candidates[this.#turn % candidates.length];
   }
 
@@ -75,11 +73,7 @@ export class PatternRelay {
       remember(this.#hops, from, peer, LIMITS.membersMax);
       return message;
     }
-    if (from === peer && network.linked.has(to) && this.#knowsRelay(to)) network.send(to, encodePattern(envelope));
+    if (from === peer && network.linked.has(to)) network.send(to, encodePattern(envelope));
     return null;
-  }
-
-  #knowsRelay(node: NodeId): boolean {
-    return (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_RELAY;
   }
 }

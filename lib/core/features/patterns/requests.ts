@@ -4,12 +4,7 @@ import { plainError } from '../../../base/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
-import {
-  encodePattern,
-  type PatternMessage,
-  type PatternMessageOf,
-  WIRE_WITH_PATTERNS,
-} from '../../../wire/peer/patterns.js';
+import { encodePattern, type PatternMessage, type PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { Membership } from '../../cluster/membership/membership.js';
 import type { Placement } from '../../cluster/placement.js';
 import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
@@ -91,14 +86,9 @@ export class PatternRequests {
 
   /** Why no pattern can be read now; null if one can. */
   refusal(): ErrorBody | null {
-    const owners = this.owners();
-    if (owners.length === 0) return plainError('starting').toBody();
-    if (this.#parts.health.isCutOff) return this.#parts.health.outage!.toBody();
-    // a node's wire version is unknown until it has had a link, which is no reason to refuse
-    const old = owners.find((id) => (this.#parts.network.wireOf(id) ?? WIRE_WITH_PATTERNS) < WIRE_WITH_PATTERNS);
-    if (old === undefined) return null;
-    const text = `node ${old} runs a release without patterns and groups; upgrade it`;
-    return new HalodError('not-upgraded', text).toBody();
+    const { health } = this.#parts;
+    if (this.owners().length === 0) return plainError('starting').toBody();
+    return health.isCutOff ? health.outage!.toBody() : null;
   }
 
   /**
@@ -111,7 +101,7 @@ export class PatternRequests {
   ask<R extends PatternRequest>(to: NodeId, request: R, done: ResultCallback<AnswerTo<R>>): void {
     const { requests, timers } = this.#parts;
     const hop = this.relay.hopTo(to);
-    if (hop === undefined && !this.#supportsPatterns(to))
+    if (hop === undefined && !this.#hasHadLink(to))
       return void timers.after(RETRY_MS, () => done({ ok: false, error: ASK_AGAIN }));
     const numbered: PeerRequest<AnyAnswer> = {
       send: (_, req) => this.send(to, { ...request, req } as PatternMessage),
@@ -161,15 +151,15 @@ export class PatternRequests {
   send(to: NodeId, message: PatternMessage): void {
     const hop = this.relay.hopTo(to);
     if (hop !== undefined) return this.relay.send(hop, to, message);
-    if (!this.#supportsPatterns(to)) return;
+    if (!this.#hasHadLink(to)) return;
     if (to !== this.#parts.self) return this.#parts.network.send(to, encodePattern(message));
     this.#toSelf.push(message);
     if (this.#toSelf.length === 1) this.#parts.slices.add(this.#handleOwn());
   }
 
-  /** An older release closes the link when it gets an unknown message. A node that has had no link yet may run such a release. */
-  #supportsPatterns(node: NodeId): boolean {
-    return node === this.#parts.self || (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_PATTERNS;
+  /** A request that was sent before the first link would be made twice, because a new link ends it. */
+  #hasHadLink(node: NodeId): boolean {
+    return node === this.#parts.self || this.#parts.network.hasHadLink(node);
   }
 
   replyTo(to: NodeId, req: number): PatternReply {

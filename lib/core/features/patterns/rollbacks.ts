@@ -114,10 +114,10 @@ export class Rollbacks {
     this.#isStarting = false;
     const restoredAt = this.#notes.stampOf({ kind: 'restored' });
     this.#skipLostStamps(Math.max(lastClosed, restoredAt, this.#lastOnDisk));
-    if (restoredAt > lastClosed) this.#noteRestore(owners);
+    if (restoredAt > lastClosed) this.#noteRestore();
     else if (lastClosed === 0) this.#noteBeginning();
     if (this.#slack > 0 || lastClosed === 0 || restoredAt > lastClosed) return;
-    this.epochs.begin(owners);
+    this.epochs.begin();
     if (this.#notes.addGapIfNeeded({ type: 'restart', lastClosed })) return;
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.closedBy(id));
     // an entry is lost only if all its copies are, so the rollback begins where the journals of `copies` owners have ended
@@ -132,8 +132,8 @@ export class Rollbacks {
     this.#notes.raise({ kind: 'began', at: undefined }, stamp);
   }
 
-  #noteRestore(owners: readonly NodeId[]): void {
-    this.epochs.begin(owners);
+  #noteRestore(): void {
+    this.epochs.begin();
     this.#notes.addGapIfNeeded({ type: 'restore' });
   }
 
@@ -170,7 +170,7 @@ export class Rollbacks {
     // empty nodes may have served readers before this one joined them
     if (this.#notes.stampOf(this.#foreignNote) > this.#notes.stampOf(this.#ownNote)) {
       this.#skipLostStamps(this.#lastOnDisk);
-      this.#noteRestore(owners);
+      this.#noteRestore();
       // the other owners must skip the lost stamps too, or a reader could catch up without reaching the gap
       this.#notes.raise(this.#ownNote);
     }

@@ -25,8 +25,7 @@ const TOO_MANY = new HalodError('too-many', `at most ${LIMITS.patternStreamsMax}
 interface Stream {
   readonly from: NodeId;
   readonly id: number;
-  /** Undefined if the reader's node runs a release that cannot rewind a stream. */
-  readonly name: string | undefined;
+  readonly name: string;
   readonly selection: Selection;
   readonly scan: PatternScan;
   readonly openedAt: number;
@@ -114,19 +113,19 @@ export class PatternScans {
     const { req, stream: id, opening, progress } = request;
     const reply = this.#requests.replyTo(from, req);
     let stream = this.#streams.get(`${from} ${id}`);
-    if (stream?.name !== progress?.name) stream = undefined;
-    if (stream && progress && progress.round <= stream.round) return reply.refuse();
+    if (stream?.name !== progress.name) stream = undefined;
+    if (stream && progress.round <= stream.round) return reply.refuse();
     if (opening === null) {
       if (stream === undefined || stream.needsRewind || stream.pull !== null) return reply.refuse();
-    } else if (stream === undefined || progress === undefined || this.#isBroken(stream)) {
+    } else if (stream === undefined || this.#isBroken(stream)) {
       this.onClose(from, id);
       if (this.#streams.size >= LIMITS.patternStreamsMax) return reply.refuse(TOO_MANY);
-      stream = this.#open({ from, id, name: progress?.name, selection: new Selection(opening.choice) }, opening.after);
+      stream = this.#open({ from, id, name: progress.name, selection: new Selection(opening.choice) }, opening.after);
     }
     this.#refusePull(stream);
-    stream.round = progress?.round ?? 0;
+    stream.round = progress.round;
     if (opening !== null && opening.after !== FROM_NOW && stream.round > 1) stream.scan.rewind(opening.after);
-    stream.scan.onMerged(progress?.mergedUpTo ?? stream.scan.sentUpTo);
+    stream.scan.onMerged(progress.mergedUpTo);
     stream.needsRewind = false;
     stream.pulledAt = this.#parts.slices.now;
     stream.pull = { request, reply, closed: null };
@@ -182,12 +181,11 @@ export class PatternScans {
     if (this.#streams.size > 0) channels.prioritizeAll(slices.now);
   }
 
-  /** A stream survives a broken link if the reader's node is alive and its release supports rewinding. */
+  /** A stream survives a broken link if the reader's node is alive. */
   onPeerReset(peer: NodeId): void {
     const member = this.#parts.membership.get(peer);
-    const isGone = member === undefined || !isLive(member);
-    for (const stream of this.#streams.values())
-      if (stream.from === peer && (isGone || stream.name === undefined)) this.#drop(stream);
+    if (member !== undefined && isLive(member)) return;
+    for (const stream of this.#streams.values()) if (stream.from === peer) this.#drop(stream);
   }
 
   /** Call it before the channels flush, so that the entries of this turn and the stamp for its pulls share one blocking write. */
@@ -243,11 +241,8 @@ export class PatternScans {
   #sendPage(stream: Stream, { places, ...page }: ScanPage, closedUpTo: number): void {
     const { reply } = stream.pull!;
     stream.pull = null;
-    const ofLate =
-      stream.name === undefined
-        ? { supersededPlaces: places.flatMap(({ own, place }) => (place.rank === RANKS.rollback ? [] : own)) }
-        : { supersededPlaces: [], late: { closedUpTo, places } };
-    reply.send({ type: 'pattern-page', ...page, ...ofLate, missedUpTo: this.#parts.notes.missedUpTo });
+    const late = { closedUpTo, places };
+    reply.send({ type: 'pattern-page', ...page, unused: [], late, missedUpTo: this.#parts.notes.missedUpTo });
   }
 
   #sweep(now: number): void {

@@ -231,21 +231,20 @@ export class PatternStream {
       const page = pages[i]!;
       owner.pending = owner.pending.concat(page.items);
       owner.upTo = page.upTo;
-      owner.knownUpTo = page.late?.closedUpTo ?? page.upTo;
+      owner.knownUpTo = page.late.closedUpTo;
       owner.hasMore = page.hasMore;
       this.#lastGapStamp = Math.max(this.#lastGapStamp, page.gapsUpTo);
       this.#missedUpTo = Math.max(this.#missedUpTo, page.missedUpTo);
       if (this.#isOpening && this.#roundsDone > 0) this.#recoverDeletions(this.#window, page);
       for (const deletion of page.deletions) this.#window.addDeletion(deletion);
-      for (const own of page.supersededPlaces) this.#late.addSuperseded(own);
-      for (const late of page.late?.places ?? []) this.#addLate(late);
+      for (const late of page.late.places) this.#addLate(late);
     }
     this.#roundsDone = this.#roundsBegun;
     this.#isOpening = false;
     // Do not merge until all owners have closed the stamp of the last rollback. Before that, horizons cannot rise to
     // that stamp, so readers that have lost nothing would get the rollback's gap.
     const lastRollback = Math.max(0, ...this.#rollbacks.values());
-    if (pages.some(({ late }) => late !== undefined && late.closedUpTo < lastRollback)) return;
+    if (pages.some(({ late }) => late.closedUpTo < lastRollback)) return;
     if (this.agreedUpTo > this.#window.upTo) this.#merge(this.#window, this.agreedUpTo);
   }
 

@@ -29,9 +29,6 @@ export function openDamage(store: ChannelStore, now: number): Map<NodeId, number
 /** Notes a loss if the damaged nodes and the unreachable ones may have had all copies of an acknowledged entry. */
 export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, repairs: RepairFacts, now: number): void {
   const damaged = openDamage(store, now);
-  // a node of 1.0.0-rc.4 takes silence as a promise that this node has all its entries
-  const trustedUpTo = store.faults.stampOf({ kind: 'trusted', node: copies.self.id });
-  if (Math.min(...damaged.values()) <= trustedUpTo) store.faults.raise({ kind: 'lost' }, trustedUpTo);
   if (damaged.size === 0 || !copies.isMember) return;
   // with `acks` 1, even a repaired absence does not guarantee a second copy
   const isCopied = (failed: NodeId): boolean =>

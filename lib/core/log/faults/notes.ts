@@ -45,8 +45,6 @@ const FIELDS = {
   rejoined: { node },
   /** The damage that the node found before the stamp is repaired. */
   refilled: { node },
-  /** The damage up to the stamp counts as no loss, unless this node objects. Only 1.0.0-rc.4 writes it. */
-  trusted: { node },
 
   // witnesses (features/patterns/absences.ts)
 
@@ -56,7 +54,7 @@ const FIELDS = {
   passed: { node },
   /** At its `passed` note with this stamp, the node may have been serving on the other side of a partition. */
   apart: { node },
-  /** Patterns may have been read up to the stamp. Earlier releases write this instead of `passed`. */
+  /** Patterns may have been read up to the stamp. Only old journals have it, instead of `passed`. */
   read: {},
   /** The node has checked its `failed` and `passed` notes up to the stamp. */
   back: { node },

@@ -9,7 +9,6 @@ import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/en
 import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { laterVersion, stampOf, stampOfVersion, versionAfter, versionOf } from '../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
-import { WIRE_WITH_HIDDEN_VALUES } from '../../../wire/peer/handshake.js';
 import { COST } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
@@ -118,8 +117,7 @@ export class KeyUpkeep {
   *#settleDisputes(): Generator<number, void> {
     const { disputes } = this.#store.keys;
     const { health } = this.#ports;
-    // Nodes that are down may have deleted or replaced a disputed value. Readers would see it until those nodes return,
-    // and for good if the owner then runs 1.0.0-rc.3 or earlier, which does not review settlements.
+    // Nodes that are down may have deleted or replaced a disputed value. Readers would see it until those nodes return.
     // Time without a lease does not count either, because no node may have been able to settle disputes then.
     if (health.mayLackEntries || this.#copies.refusesPublishes || !health.lease.isValid(this.#now))
       this.#disputesBlockedAt = this.#now;
@@ -227,8 +225,7 @@ export class KeyUpkeep {
     const { health } = this.#ports;
     const isWhole = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
-    const canHide = this.#copies.livePeers().every(({ wire }) => wire >= WIRE_WITH_HIDDEN_VALUES);
-    if (presence === 'left' || isWhole || isOverdue || !canHide) {
+    if (presence === 'left' || isWhole || isOverdue) {
       this.#ports.log('keys', `removing a bound key of ${JSON.stringify(keys.channel)}; its user: ${presence}`);
       return 'remove';
     }

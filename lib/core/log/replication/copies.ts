@@ -100,9 +100,9 @@ export class Copies {
     return [...this.#peers.values()].filter((peer) => peer.isLive);
   }
 
-  connect(id: NodeId, generation: Generation, wire: number, now: number): Peer {
+  connect(id: NodeId, generation: Generation, now: number): Peer {
     const peer = this.peer(id);
-    peer.connect(generation, wire);
+    peer.connect(generation);
     this.#changedAt = now;
     this.updateZones(now);
     return peer;

@@ -9,13 +9,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { malformed } from '../../../wire/bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { RAISABLE_MAX } from '../../../wire/peer/fields.js';
-import {
-  type Removed,
-  type SeenLog,
-  type SummaryPart,
-  type Survivor,
-  WIRE_WITH_PAST_LOGS,
-} from '../../../wire/peer/push.js';
+import type { Removed, SeenLog, SummaryPart, Survivor } from '../../../wire/peer/push.js';
 import { Contradiction } from '../../runtime/errors.js';
 import type { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
@@ -25,13 +19,13 @@ import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
 
 /** Writes what a copy cannot learn from the channel's entries, because retention has removed them. */
-export function writeRemoved(channel: Channel, pieces: Pieces, wire: number): void {
+export function writeRemoved(channel: Channel, pieces: Pieces): void {
   const { name, slot, parts, producers, removedStamp, removedClearing } = channel;
   const logs = parts
     .filter(({ removedUpTo }) => removedUpTo > 0)
     .map(({ log, removedUpTo }) => [log.id, removedUpTo] as const);
   const removed = [...producers.values()].filter(({ removedSeq }) => removedSeq > 0);
-  const pastLogs = wire >= WIRE_WITH_PAST_LOGS ? lastEntriesOf(channel.pastLogs) : [];
+  const pastLogs = lastEntriesOf(channel.pastLogs);
   if (logs.length + removed.length + pastLogs.length === 0) return;
   const facts = removed.map(({ removedSeq: seq, removedStamp: stamp, ...producer }) => ({ ...producer, seq, stamp }));
   const stamps = { removedStamp, clearedStamp: removedClearing };

@@ -222,7 +222,7 @@ export class Lease {
     // the spare peers rotate, because the first ones may all be unreachable
     const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
     const spare = isOverdue ? [...linked.slice(from), ...linked.slice(needed, from)].slice(0, SPARE_PEERS) : [];
-    // a request about no slots, which nodes of all releases answer at once
+    // a request about no slots, which a node answers at once
     for (const peer of [...linked.slice(0, needed), ...spare])
       peer.queueMessage({ type: 'ask', request, slots: [], held: [] });
   }

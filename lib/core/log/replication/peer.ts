@@ -5,7 +5,6 @@
 
 import { LIMITS } from '../../../base/limits.js';
 import type { Generation, NodeId } from '../../../wire/ids.js';
-import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
 import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
 import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
@@ -58,7 +57,6 @@ export class Peer implements Replica {
   readonly id: NodeId;
   readonly #sendTimes: SendTimes<Peer> | undefined;
   #generation: Generation = 0;
-  #wire: number = WIRE_VERSIONS.wire;
   #isUp = false;
   #isLive = false;
   /** Rises when what was sent before may be lost: with each new or broken link, and each new process of the peer. */
@@ -93,11 +91,6 @@ export class Peer implements Replica {
     return this.#generation;
   }
 
-  /** The version of the protocol on its link. */
-  get wire(): number {
-    return this.#wire;
-  }
-
   get resetCount(): number {
     return this.#resetCount;
   }
@@ -127,8 +120,7 @@ export class Peer implements Replica {
     return this.#isUp && this.windowBytes > 0 && now - this.#confirmationExpectedAt <= withinMs;
   }
 
-  connect(generation: Generation, wire: number): void {
-    this.#wire = wire;
+  connect(generation: Generation): void {
     this.setGeneration(generation);
     this.#reset();
     this.#isUp = true;

@@ -5,7 +5,7 @@
  */
 
 import type { Slot } from '../../../wire/ids.js';
-import { type HeldLog, type ReplicationMessage, WIRE_WITH_REFILL } from '../../../wire/peer/replication.js';
+import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { ShortfallChanges } from '../storage/shortfalls.js';
@@ -187,7 +187,7 @@ export class Refill {
     for (const [request, fetch] of this.#fetches) {
       if (!fetch.isPaused) continue;
       fetch.isPaused = false;
-      if (canRefill(fetch.source)) fetch.source.queueMessage({ type: 'refill-next', request });
+      if (fetch.source.isUp) fetch.source.queueMessage({ type: 'refill-next', request });
     }
     if (this.#store.roomBytes <= 0) untried.length = 0;
     for (let checked = 0; untried.length > 0 && this.#fetches.size < FETCHES_MAX; checked++) {
@@ -226,7 +226,7 @@ export class Refill {
 
   #ask(slot: SlotState, sources: readonly Peer[], now: number): void {
     const shortfall = this.#store.shortfalls.own.get(slot.number);
-    const [source, ...otherSources] = sources.filter(canRefill);
+    const [source, ...otherSources] = sources.filter(({ isUp }) => isUp);
     if (shortfall === undefined || source === undefined) return;
     const { log, s, stamp } = shortfall;
     const [request, bytesMax] = [this.#copies.nextRequest(), this.#bytesMaxOf(slot)];
@@ -290,10 +290,6 @@ export class Refill {
   }
 }
 
-function canRefill(peer: Peer): boolean {
-  return peer.isUp && peer.wire >= WIRE_WITH_REFILL;
-}
-
 function announce(peer: Peer, changes: ShortfallChanges): void {
-  if (canRefill(peer)) peer.queueMessage({ type: 'incomplete', ...changes });
+  if (peer.isUp) peer.queueMessage({ type: 'incomplete', ...changes });
 }

@@ -6,7 +6,6 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
-import { WIRE_WITH_SLACK } from '../../../wire/peer/handshake.js';
 import { splitIfOversized } from '../../../wire/peer/push.js';
 import type { ReplicationMessage } from '../../../wire/peer/replication.js';
 import { assert } from '../../runtime/errors.js';
@@ -100,7 +99,7 @@ export class Sender {
 
   /** Confirmation is not urgent if the entries are committed, no node joins or leaves, and the window has room. */
   #mayConfirmLate(peer: Peer, lastEntries: readonly LastEntry[]): boolean {
-    if (peer.wire < WIRE_WITH_SLACK || this.#copies.nextTable !== null) return false;
+    if (this.#copies.nextTable !== null) return false;
     if (peer.bytesInFlight > LIMITS.pushBytes) return false;
     return lastEntries.every(({ progress: { log }, s }) => log.isOwn && log.slot.isServed && s <= log.committed);
   }

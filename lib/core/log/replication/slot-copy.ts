@@ -6,10 +6,9 @@
 
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { WIRE_WITH_SUMMARY } from '../../../wire/peer/handshake.js';
 import type { Hold } from '../../../wire/peer/holds.js';
 import { splitIfOversized } from '../../../wire/peer/push.js';
-import { type HeldLog, WIRE_WITH_REFILL } from '../../../wire/peer/replication.js';
+import type { HeldLog } from '../../../wire/peer/replication.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
 import type { ReplicaProgress } from '../storage/log.js';
@@ -136,7 +135,7 @@ export function copySlot(
   const lagging = slot.logsToSend(peer);
   if (lagging.length === 0) return new Set();
   const shortfall = store.shortfalls.own.get(slot.number);
-  if (shortfall !== undefined && peer.wire >= WIRE_WITH_REFILL) {
+  if (shortfall !== undefined) {
     const next = slot.findLog(shortfall.log)?.progressOf(peer).next ?? 0;
     if (next <= shortfall.s) pieces.addShortfall(shortfall);
   }
@@ -150,17 +149,15 @@ export function copySlot(
   for (const [{ next }, { upto }] of lastRuns) spanned += upto - next + 1;
   const hasHoles = spanned > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
-  if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces, peer.wire);
-  if (peer.wire >= WIRE_WITH_SUMMARY) {
-    const needsSummary = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsSummary);
-    if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);
-    if (needsSummary) for (const ofLog of lagging) ofLog.onSummarySent();
-    if (hasHoles && ids.left > 0) {
-      // twice `spanned`, because a removed message may have a second hash, which says for example that it was deleted
-      const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * spanned, ids.left));
-      ids.left -= hashes.length;
-      pieces.addIds(slot.number, slot.lastStamp, hashes);
-    }
+  if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
+  const needsSummary = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsSummary);
+  if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);
+  if (needsSummary) for (const ofLog of lagging) ofLog.onSummarySent();
+  if (hasHoles && ids.left > 0) {
+    // twice `spanned`, because a removed message may have a second hash, which says for example that it was deleted
+    const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * spanned, ids.left));
+    ids.left -= hashes.length;
+    pieces.addIds(slot.number, slot.lastStamp, hashes);
   }
   // only the first run carries the names of evicted channels
   let evicted = isFirstPush || hasHoles ? store.evictedNames.partOf(slot.number) : undefined;
@@ -188,9 +185,8 @@ function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: n
     if (kept.number <= sentUpTo) continue;
     sentUpTo = kept.number;
     const entry = keys.read(kept);
-    const isPeerTooOld = entry.isDeletion && peer.wire < WIRE_WITH_SUMMARY;
     const peerHasIt = ofOwnLog !== undefined && hasValue(ofOwnLog, entry);
-    if (!isPeerTooOld && !peerHasIt) pieces.addBytes(kept.bytes, 0, kept.bytes.length);
+    if (!peerHasIt) pieces.addBytes(kept.bytes, 0, kept.bytes.length);
     if (pieces.length >= lengthMax) break;
   }
   for (const ofLog of progress) ofLog.onKeptSent(sentUpTo);

@@ -8,7 +8,6 @@
  */
 
 import type { NodeId } from '../../../wire/ids.js';
-import { WIRE_WITH_COVER } from '../../../wire/peer/handshake.js';
 import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts, DiskPace } from '../ports.js';
@@ -126,8 +125,8 @@ export class Withdrawal {
   }
 
   /** Also call it for a new link, whose greeting may revive this node with a refutation from before its withdrawal. */
-  ask({ id, isUp, wire }: Peer): void {
-    if (!this.#needsCover || !isUp || wire < WIRE_WITH_COVER) return;
+  ask({ id, isUp }: Peer): void {
+    if (!this.#needsCover || !isUp) return;
     const withdrawnIn = this.#isForDisk ? this.#ports.incarnation?.() : undefined;
     // not through the peer's queue, where it would wait for an fsync
     this.#ports.send(id, { type: 'cover-ask', ...(withdrawnIn !== undefined && { withdrawnIn }) });

@@ -202,7 +202,7 @@ export class Retention {
    * Marks old values from unknown logs as received, by raising the slot's `unlistedUpTo` to their stamps. Without that
    * mark, a peer could bring such a value back after its key was removed, because the value would look new.
    *
-   * These values come from the files or nodes of release 1.0.0-rc.2, which kept no record of the logs that it forgot. A
+   * These values come from files of format 3, which kept no record of forgotten logs. A
    * value is marked only if this node holds a log that is no older than the value's. Values are sent before the logs of
    * their slot, so none of that age can still be missing.
    */

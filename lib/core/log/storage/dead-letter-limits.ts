@@ -1,6 +1,5 @@
 /**
- * How much of a group's dead-letter channel is kept. These limits are not part of a node's retention policy, so nodes
- * of earlier releases find no difference when they compare theirs.
+ * How much of a group's dead-letter channel is kept. These limits are not part of a node's retention policy.
  */
 import { DEAD_LETTER_PREFIX } from '../../../wire/client/groups.js';
 import type { HistoryLimits } from '../options.js';

@@ -6,10 +6,7 @@
 
 import type { Slot } from '../../../wire/ids.js';
 import type { Shortfall } from '../../../wire/peer/push.js';
-import { WIRE_WITH_REFILL } from '../../../wire/peer/replication.js';
 import type { Replica } from './log.js';
-
-type LinkedPeer = Replica & { readonly wire: number };
 
 /** Slots that have become incomplete, and slots that no longer are. */
 export interface ShortfallChanges {
@@ -82,7 +79,7 @@ export class Shortfalls {
   }
 
   /** Whether the peer is known to have no incomplete slot at all. */
-  isWhole(peer: LinkedPeer): boolean {
-    return peer.isUp && peer.wire >= WIRE_WITH_REFILL && !this.#ofPeers.get(peer)?.size;
+  isWhole(peer: Replica): boolean {
+    return peer.isUp && !this.#ofPeers.get(peer)?.size;
   }
 }

@@ -8,6 +8,7 @@
 import type { IncomingMessage } from 'node:http';
 import { HalodError, withSubcode } from '../../../base/errors.js';
 import { isPromise } from '../../../base/is-promise.js';
+import { isTooOld, OLDEST_RELEASE } from '../../../base/oldest-release.js';
 import { usesTokens } from '../../../config/complete.js';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Permissions } from '../../../core/clients/access/permissions.js';
@@ -33,6 +34,8 @@ export interface Credentials {
   readonly user: string;
   /** How long ago the client first connected; 0 if that is not known. */
   readonly clientAgeMs: number;
+  /** The release of halod's client library. Other clients state none, and neither does that of 1.0.0. */
+  readonly release?: string | null;
 }
 
 export interface Access extends Principal {
@@ -43,6 +46,7 @@ export interface Access extends Principal {
 }
 
 const WRONG_KEY = 'the API key is wrong';
+const CLIENT_TOO_OLD = `this node works with clients of halod ${OLDEST_RELEASE} or later; upgrade this client`;
 const NO_LOGIN = 'a login is required';
 const NO_WAY_TO_LOG_IN = `${NO_LOGIN}, but this node cannot check one; give it tokens, an auth URL or authenticate`;
 
@@ -153,6 +157,7 @@ export class Authenticator {
       return this.#checkNotRevoked({ firstConnectedAt, ...client });
     };
     try {
+      if (credentials.release && isTooOld(credentials.release)) throw new HalodError('bad-request', CLIENT_TOO_OLD);
       const identified = this.#identify(credentials, request);
       return isPromise(identified) ? identified.then(admit).catch(refuse) : admit(identified);
     } catch (error) {

@@ -17,20 +17,17 @@ const FAILED_TOGETHER_MS = 60_000;
 export interface BackupContext {
   readonly core: Core;
   readonly options: NodeOptions;
-  readonly settings: Pick<MemberSettings, 'retentionOptions' | 'hasLargeMessages'>;
+  readonly settings: Pick<MemberSettings, 'retentionOptions'>;
 }
 
 export async function sendBackup(response: ServerResponse, { core, options, settings }: BackupContext): Promise<void> {
   const { id } = core.channels.copies.self;
   const lost = lostNodes(core, options.copies);
-  const { hasLargeMessages } = settings;
-  const source = { id, isHandingOver: isHandingOver(core), whenShort: options.whenShort, lost, hasLargeMessages };
+  const source = { id, isHandingOver: isHandingOver(core), whenShort: options.whenShort, lost };
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' });
-  response.write(frameOf(sourceHeaderOf({ ...options, hasLargeMessages }, source)));
+  response.write(frameOf(sourceHeaderOf(options, source)));
   const closed = once(response, 'close');
   for (const record of core.channels.backup()) {
-    // the cluster's first large message must not follow the header of an earlier format
-    if (settings.hasLargeMessages !== hasLargeMessages) return void response.destroy();
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);
     // waiting for `drain` would not free the event loop, because for a fast client it comes within the same turn
     await nextSlice(core.slices, COPY_STEP_COST);

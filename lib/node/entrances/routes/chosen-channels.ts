@@ -17,9 +17,8 @@ interface ReadRequest {
   readonly access: Access;
 }
 
-/** Clients of earlier releases send `age`, and cannot read a position that has other channels than theirs. */
 export function isPlainReader({ request, target }: ReadRequest): boolean {
-  return request.method === 'GET' && !['channel', 'subscriptions', 'age'].some((name) => target.query.has(name));
+  return request.method === 'GET' && !['channel', 'subscriptions'].some((name) => target.query.has(name));
 }
 
 /** A reader that begins gets a new answer of the app, and so does one with another list, which may be the newer one. @throws HalodError */

@@ -59,6 +59,5 @@ export function describeUser(request: IncomingMessage, access: Access, context: 
   // without a user, the session reads no channel
   const session = { user: '', grants, firstConnectedAt, relay: true, movable: false, hidden: true, directUrlOf };
   context.core.openSession({ send, entry() {}, close() {} }, session, context.now()).onClosed(context.now());
-  // `keys`: this node supports keys and edits
   return JSON.stringify({ user, ...fallbacks, keys: true, messageSize: raisedMessageSize(context.options) });
 }

@@ -1,5 +1,5 @@
 /** `GET /v1/openapi.json`: the table of calls as OpenAPI 3.1. */
-import { VERSION } from '../../process/version.js';
+import { VERSION } from '../../../base/version.js';
 import { CALL_TEXTS, INTRODUCTION } from './call-texts.js';
 import { type BodySpec, CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { NAMED_SCHEMAS, QUERY, type QueryName, type Schema } from './schemas.js';

@@ -1,6 +1,6 @@
 /**
  * Measures whether a link carries data at a useful rate. It uses WebSocket pings, which queue behind the frames, and which
- * nodes of every release answer.
+ * every node answers.
  */
 
 import type { WebSocket } from 'ws';

@@ -1,6 +1,7 @@
 /** Warns the operator when this node does not form one cluster with its seeds, or with other nodes that it has met. */
 
 import { escapeControls } from '../../../base/control-characters.js';
+import { OLDEST_RELEASE } from '../../../base/oldest-release.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { isLoopback } from '../../../config/complete.js';
 import { expectedMembers, type SavedMembership } from '../../../core/cluster/membership/memory.js';
@@ -133,7 +134,8 @@ export class LinkWarnings {
     if (end.code === 'stranger' && peer !== null) return this.#onStranger(peer, role === 'dialer' ? remote : null);
     if (role === 'listener') {
       // anyone can cause this warning, so all addresses share the key `release` by which repetitions are suppressed
-      if (isOtherRelease(end) && end.endedByUs) this.#warn(`a node at ${remote} connects, but ${end.text}`, 'release');
+      if (isOtherRelease(end) && end.endedByUs)
+        this.#warn(`a node at ${remote} connects, but ${explain(end)}`, 'release');
       return;
     }
     // once this node has joined, a refusal at a failed member's address is expected, because another cluster may use it now
@@ -174,7 +176,8 @@ export class LinkWarnings {
     return 'if they are gone for good, the option bootstrap lets it serve without them';
   }
 
-  #reportUnlessAcceptedSoon(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
+  #reportUnlessAcceptedSoon(seed: string, end: LinkEnd, isRepeated: boolean): void {
+    const { code } = end;
     if (isRepeated || (code !== 'secret' && code !== 'differs')) return;
     const check = ({ isLastCheck }: { isLastCheck: boolean }): void => {
       if (this.#hasHadLink || this.#ports.core().state !== 'joining') return;
@@ -182,7 +185,7 @@ export class LinkWarnings {
         ({ why }) => why === 'refused' || why === 'timeout',
       );
       if (isLastCheck || this.#bootstrap || !isAnotherUnreachable)
-        this.#ports.onRefused({ seed, code, text: escapeControls(text) });
+        this.#ports.onRefused({ seed, code, text: escapeControls(explain(end)) });
     };
     this.#after(SHORT_ACCEPTANCE_WAIT_MS, () => check({ isLastCheck: false }));
     this.#after(ACCEPTANCE_WAIT_MS, () => check({ isLastCheck: true }));
@@ -224,6 +227,11 @@ function hostOf(url: string): string {
   return URL.canParse(url) ? new URL(url).hostname : '';
 }
 
-function describe({ code, text }: LinkEnd): string {
-  return code ? `${code}: ${text}` : text;
+function describe(end: LinkEnd): string {
+  return end.code ? `${end.code}: ${explain(end)}` : end.text;
+}
+
+/** The text may be the other node's, which cannot know what this release needs. */
+function explain(end: LinkEnd): string {
+  return isOtherRelease(end) ? `${end.text} (this node works with halod ${OLDEST_RELEASE} or later)` : end.text;
 }

@@ -16,7 +16,6 @@ import {
   type Announcement,
   decodeAnnouncement,
   encodeAnnouncement,
-  WIRE_WITH_ANNOUNCEMENTS,
 } from '../../../wire/peer/announcement.js';
 import {
   HandshakeError,
@@ -140,7 +139,6 @@ export class PeerLink {
   /** Only the first cause is kept, because a socket that is being closed reports more errors. */
   #end: LinkEnd | null = null;
   #hasReportedEnd = false;
-  #hasHeardFromPeer = false;
 
   /** `secretIndex`: which of `self.secrets` a dialer uses. */
   constructor(socket: WebSocket, role: Role, remote: string, self: LocalNode, owner: LinkOwner, secretIndex = 0) {
@@ -172,10 +170,6 @@ export class PeerLink {
   /** The other node; null until it has proved its identity. */
   get peer(): LinkPeer | null {
     return this.#peer;
-  }
-
-  get hasHeardFromPeer(): boolean {
-    return this.#hasHeardFromPeer;
   }
 
   get isUp(): boolean {
@@ -220,7 +214,7 @@ export class PeerLink {
 
   /** Settings are encrypted even if other frames are not, because they include digests of secrets. */
   announce(announcement: Announcement): void {
-    if (!this.isUp || this.peer!.wire < WIRE_WITH_ANNOUNCEMENTS) return;
+    if (!this.isUp) return;
     const bytes = encodeAnnouncement(announcement);
     const mark = Uint8Array.of(ANNOUNCEMENT_MARK);
     if (this.#isEncrypted) this.#write(this.#cipher!.seal(joinBytes(mark, bytes)));
@@ -283,7 +277,6 @@ export class PeerLink {
     this.#awaitingSince = null;
     if (this.#end !== null) return;
     if (this.#handshake === null) return this.#onFrame(data, isBinary);
-    this.#hasHeardFromPeer = true;
     let step: HandshakeStep;
     try {
       if (!isBinary) throw new HandshakeError('protocol', 'messages between nodes must be binary');

@@ -13,17 +13,11 @@ import { ceilingMs } from '../../../base/retry.js';
 import type { DialFailure, LinkDownReason } from '../../../core/cluster/membership/types.js';
 import { STUCK_AFTER_MS } from '../../../core/delivery/routing/publish-windows.js';
 import type { Generation, NodeId } from '../../../wire/ids.js';
-import { type Announcement, WIRE_WITH_LARGE_MESSAGES } from '../../../wire/peer/announcement.js';
-import {
-  LARGE_MESSAGES_REFUSAL,
-  PEER_SUBPROTOCOL,
-  type Refusal,
-  WIRE_WITH_COPY_REFUSAL,
-} from '../../../wire/peer/handshake.js';
+import type { Announcement } from '../../../wire/peer/announcement.js';
+import { PEER_SUBPROTOCOL, type Refusal } from '../../../wire/peer/handshake.js';
 import type { Log } from '../../process/log.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../../process/net/ws-internals.js';
 import { type Address, peerUrlOf } from './addresses.js';
-import { rejectIfFirstRelease } from './first-release.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import { isGone, type LinkEnd, type LinkOwner, localEnd, PeerLink } from './link.js';
 import { SHARED_IDENTITY_ADVICE } from './link-warnings.js';
@@ -108,7 +102,6 @@ const SELF_REFUSAL: Refusal = { code: 'self', text: 'this is the node itself' };
 
 export class PeerLinks implements LinkOwner {
   readonly #self: LocalNode;
-  #wireMin = 0;
   readonly #ports: PeerLinksPorts;
   readonly #log: Log;
   readonly #up = new Map<NodeId, PeerLink>();
@@ -187,13 +180,6 @@ export class PeerLinks implements LinkOwner {
     for (const link of this.#up.values()) link.announce(announcement);
   }
 
-  /** Closes and refuses links to releases that cannot carry large messages. */
-  allowLargeMessages(): void {
-    this.#wireMin = WIRE_WITH_LARGE_MESSAGES;
-    for (const [id, { peer }] of this.#up)
-      if (peer!.wire < this.#wireMin) this.close(id, 'unneeded', LARGE_MESSAGES_REFUSAL.textForPeer!);
-  }
-
   dial(seed: string): void {
     if (!this.#stopped) this.#seeds.dial(seed);
   }
@@ -261,7 +247,6 @@ export class PeerLinks implements LinkOwner {
   onIdentified(link: PeerLink, peer: LinkPeer): Refusal | null | Promise<Refusal | null> {
     if (link.role === 'listener') this.#onProven(link);
     if (peer.id === this.#self.identity.id) return this.#onOwnIdentity(link, peer);
-    if (peer.wire < this.#wireMin) return LARGE_MESSAGES_REFUSAL;
     if (this.#violations.isQuarantined(peer.id, performance.now())) {
       return { code: 'quarantined', text: 'this node broke the protocol repeatedly' };
     }
@@ -269,7 +254,8 @@ export class PeerLinks implements LinkOwner {
     const isMiss = wanted !== undefined && wanted !== peer.id;
     if (isMiss && !this.#ports.belongs(peer.id, link.remote)) return STRANGER_REFUSAL;
     const existing = this.#up.get(peer.id);
-    if (existing !== undefined && isOriginal(existing.peer!, peer.generation))
+    // an earlier process keeps its identity for as long as it runs
+    if (existing !== undefined && existing.peer!.generation < peer.generation)
       return existing.answersWithin(ORIGINAL_ANSWER_MS).then((isRunning) => (isRunning ? COPY_REFUSAL : null));
     // a listener reports a conflict only in `onReady`, because the dialer cannot trust it before it has proved its identity
     const refusal = link.role === 'dialer' ? this.#conflictWithExisting(link, peer) : null;
@@ -279,7 +265,6 @@ export class PeerLinks implements LinkOwner {
 
   onReady(link: PeerLink, peer: LinkPeer): Refusal | null {
     if (peer.id === this.#self.identity.id) return SELF_REFUSAL;
-    if (peer.wire < this.#wireMin) return LARGE_MESSAGES_REFUSAL;
     const refusal = this.#conflictWithExisting(link, peer);
     if (refusal?.code === 'superseded') {
       const proof = this.#ports.proofOfSuccessor(peer.id, peer.generation);
@@ -371,7 +356,7 @@ export class PeerLinks implements LinkOwner {
         'alarm',
         `another process runs as ${peer.id}, generation ${peer.generation}, at ${peer.url}; ${SHARED_IDENTITY_ADVICE}`,
       );
-      if (!this.#wasAccepted && isOriginal(peer, this.#self.identity.generation)) this.#ports.onOriginalFound(true);
+      if (!this.#wasAccepted && peer.generation < this.#self.identity.generation) this.#ports.onOriginalFound(true);
     }
     // as in `onIdentified`, a listener only refuses in `onReady`
     return link.role === 'dialer' ? SELF_REFUSAL : null;
@@ -442,7 +427,6 @@ export class PeerLinks implements LinkOwner {
     if (socket === null) return null;
     const link = new PeerLink(socket, 'dialer', address.label, this.#self, this, secretIndex);
     this.#dialled.set(link, dialled);
-    socket.once('open', () => rejectIfFirstRelease(link, () => (this.#stopped ? null : this.#openSocket(address))));
     return link;
   }
 
@@ -512,11 +496,6 @@ export class PeerLinks implements LinkOwner {
       if (backoff.retryAt + BACKOFF_MEMORY_MS < now) this.#backoff.delete(peer);
     }
   }
-}
-
-/** Whether the running process `peer` keeps its identity against another process of this `generation`. */
-function isOriginal(peer: LinkPeer, generation: Generation): boolean {
-  return peer.generation < generation && peer.wire >= WIRE_WITH_COPY_REFUSAL;
 }
 
 /**

@@ -15,7 +15,7 @@ import { describeExpiry, describeShortening, describeSmallerMemory } from '../..
 import { longestOptions, policyOf, type RetentionOptions } from '../../disk/policy.js';
 import { ABSENT_MS_MAX, KnownPolicies, type KnownPolicy } from './known-policies.js';
 
-/** The policy of history that an earlier release has written, or that comes from a backup. */
+/** The policy of history that comes from a backup, or from a directory without `retention.json`. */
 const UNKNOWN_POLICY: RetentionPolicy = { digest: '', rules: null };
 
 export interface ClusterRetentionPorts {
@@ -36,11 +36,10 @@ export class ClusterRetention {
   #awaitsMembersUntil: number | null = null;
   #applied: readonly RetentionPolicy[];
   /**
-   * Whether the messages that the limits drop were readable before. The journal also has messages that the previous
-   * process had dropped already, and these need no warning. `maybe`: that process's limits are unknown. `no`: a peer of
-   * an earlier release has this node's limits, so the previous process is assumed to have had them too.
+   * Whether the messages that the limits drop were certainly readable before. The journal also has messages that the
+   * previous process had dropped already, so this is false while that process's limits are unknown.
    */
-  #areDropsNew: 'yes' | 'maybe' | 'no' = 'yes';
+  #areDropsNew = true;
   #hasWarnedOfAbsent = false;
 
   constructor(options: NodeOptions, self: Omit<KnownPolicy, 'policy'>, ports: ClusterRetentionPorts) {
@@ -66,7 +65,7 @@ export class ClusterRetention {
       [...core.channels.store.logs()].some(({ writer }) => writer && writer.node !== core.id);
     if (saved === null && members !== null && hadPeers()) this.#awaitsMembersUntil = now + ABSENT_MS_MAX;
     if (core.channels.store.channelCount === 0) this.#inherited = [];
-    if (this.#inherited.some(({ digest }) => digest === UNKNOWN_POLICY.digest)) this.#areDropsNew = 'maybe';
+    if (this.#inherited.some(({ digest }) => digest === UNKNOWN_POLICY.digest)) this.#areDropsNew = false;
     this.#reportStart(now);
     const isAlone = this.#options.seeds.length + (members?.members.length ?? 0) + this.#known.others.length === 0;
     if (isAlone && this.#awaitsMembersUntil === null) this.#inherited = [];
@@ -91,9 +90,6 @@ export class ClusterRetention {
   /** Call `update` next. */
   learn(announced: MemberPolicies, sender: NodeId, now: number): void {
     this.#known.learn(announced, sender, now);
-    const ownDigest = this.ownPolicy.digest;
-    const hadSameLimits = announced.policies.some(({ digest, rules }) => rules === null && digest === ownDigest);
-    if (hadSameLimits && this.#areDropsNew === 'maybe') this.#areDropsNew = 'no';
   }
 
   /** Applies what is known of the members. Returns whether the set of applied policies has changed. */
@@ -133,13 +129,11 @@ export class ClusterRetention {
     return true;
   }
 
-  /** Earlier releases only send a digest. Their rules are unknown, unless another policy has the same digest. */
   #otherLimits(): OtherLimits {
-    const digestsWithRules = new Set(this.#applied.filter(({ rules }) => rules !== null).map(({ digest }) => digest));
     const others = this.#applied.filter((policy) => policy !== this.ownPolicy);
     return {
       rules: others.flatMap(({ rules }) => (rules === null ? [] : [rules])),
-      hasUnknown: this.#applied.some(({ digest }) => !digestsWithRules.has(digest)),
+      hasUnknown: others.some(({ rules }) => rules === null),
     };
   }
 
@@ -161,9 +155,8 @@ export class ClusterRetention {
   #reportDropped(): void {
     const dropped = this.#ports.core.channels.limitChanges.takeDropped();
     if (dropped === null) return;
-    if (dropped.length > 0 && this.#areDropsNew !== 'no')
-      this.#ports.warn(describeShortening(dropped, this.#areDropsNew === 'yes'));
-    if (this.#inherited.length === 0 && !this.#otherLimits().hasUnknown) this.#areDropsNew = 'yes';
+    if (dropped.length > 0) this.#ports.warn(describeShortening(dropped, this.#areDropsNew));
+    if (this.#inherited.length === 0 && !this.#otherLimits().hasUnknown) this.#areDropsNew = true;
   }
 
   /** Warns if other limits apply only because of absent members. member-settings.ts warns of live ones. */

@@ -3,17 +3,14 @@
 import { escapeControls } from '../../../base/control-characters.js';
 import type { NodeOptions } from '../../../config/options.js';
 import { isLive, type Member } from '../../../core/cluster/membership/types.js';
-import type { AppendResult, NewMessage } from '../../../wire/entry/entry.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { type Announcement, WIRE_WITH_ANNOUNCEMENTS } from '../../../wire/peer/announcement.js';
-import type { Disk } from '../../disk/disk.js';
+import type { Announcement } from '../../../wire/peer/announcement.js';
 import { differingFlags, type RetentionOptions } from '../../disk/policy.js';
 import type { LinkPeer } from '../links/handshake.js';
 import { ClusterRetention, type ClusterRetentionPorts } from './cluster-retention.js';
 import { COMPARED_NAMES, compareDigests, digestsOf } from './compared.js';
-import { ABSENT_MS_MAX, type KnownPolicy } from './known-policies.js';
-import { isLarge, refusalOfLarge } from './large-messages.js';
-import { shortRetentionWarning } from './message-size.js';
+import type { KnownPolicy } from './known-policies.js';
+import { raisedMessageSize, shortRetentionWarning } from './message-size.js';
 import { zoneWarning } from './zone-warning.js';
 
 const CHECK_INTERVAL_MS = 1_000;
@@ -21,12 +18,11 @@ const CHECK_INTERVAL_MS = 1_000;
 const ROTATION_MS_MAX = 3_600_000;
 
 export interface MemberSettingsPorts extends ClusterRetentionPorts {
-  readonly disk: Disk;
   now(): number;
   step(act: (now: number) => void): void;
   /** Sends the announcement over all links. */
   announce(announcement: Announcement): void;
-  /** Called before this node holds or sends its first large message, possibly within a step of the core. */
+  /** Called once this node or a peer accepts messages above 64 KiB. A peer says so before it sends one. */
   allowLargeMessages(): void;
 }
 
@@ -59,7 +55,7 @@ export class MemberSettings {
 
   /** Restores the history from `--data`. Call it before the core starts. */
   start(now: number): void {
-    if (this.#ports.disk.hasLargeMessages) this.#allowLargeMessages();
+    if (raisedMessageSize(this.#options) !== undefined) this.#allowLargeMessages();
     const warning = shortRetentionWarning(this.#options);
     if (warning !== undefined) this.#ports.warn(warning);
     this.#retention.restore(now);
@@ -96,35 +92,12 @@ export class MemberSettings {
     return { ...this.#retention.export(this.#ports.now()), settings: this.#digests, ...large };
   }
 
-  /** Whether the cluster has ever accepted a large message: see large-messages.ts. */
-  get hasLargeMessages(): boolean {
-    return this.#hasLargeMessages;
-  }
-
-  /** Returns a refusal if the message is large, and some member cannot carry it. */
-  admitLarge(message: NewMessage): AppendResult | null {
-    if (this.#hasLargeMessages || !isLarge(message)) return null;
-    const refusal = refusalOfLarge(this.#ports.core);
-    if (refusal === null) this.#allowLargeMessages();
-    return refusal;
-  }
-
   #allowLargeMessages(): void {
     if (this.#hasLargeMessages) return;
     this.#hasLargeMessages = true;
     this.#ports.allowLargeMessages();
     const hasHadLink = this.#digestedOptions !== null;
     if (hasHadLink) this.#ports.announce(this.announcement());
-  }
-
-  /** A peer of an earlier release announces nothing, but its handshake has a digest of its retention. */
-  onLinkUp(peer: LinkPeer): void {
-    if (peer.wire >= WIRE_WITH_ANNOUNCEMENTS) return;
-    const { id, generation, url, retention: digest } = peer;
-    const policies = [{ digest, rules: null }];
-    // `policy` is an index into `policies`
-    const members = [{ id, generation, url, validMs: ABSENT_MS_MAX, policy: 0 }];
-    this.onAnnouncement(peer, { policies, members, settings: {} });
   }
 
   onAnnouncement({ id, generation }: LinkPeer, announcement: Announcement): void {
@@ -194,7 +167,7 @@ export class MemberSettings {
       report('retention', `other history limits than this node (${flags}); the longest apply until all members agree`);
     for (const name of COMPARED_NAMES) {
       const [ours, theirs] = [this.#digests[name], peer.digests[name]];
-      // digests are missing while they are being computed, and for earlier releases
+      // digests are missing while they are being computed
       const result = ours && theirs ? compareDigests(ours, theirs) : 'same';
       if (result !== 'rotating') peer.rotatingSince.delete(name);
       else if (!peer.rotatingSince.has(name)) peer.rotatingSince.set(name, now);

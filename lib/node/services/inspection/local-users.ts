@@ -21,7 +21,7 @@ export interface InspectedConnection extends ConnectionInfo {
   readonly isCatchingUp: boolean;
   readonly refusal: string | null;
   /**
-   * Absent for polls and patterns, which begin again with each request, and in answers from older nodes. `beganAt` is
+   * Absent for polls and patterns, which begin again with each request. `beganAt` is
    * in the cluster's time.
    */
   readonly subscription?: { readonly beganAt: number; readonly hasGotEntry: boolean };

@@ -39,7 +39,7 @@ type StoredMessage = readonly [channel: string, id: string, seq: number, json: s
 /** Enough for the position in a PostgreSQL outbox, which may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
-export const MESSAGES_BYTES_MAX = LIMITS.smallEntryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;
+export const MESSAGES_BYTES_MAX = LIMITS.checkpointBytesMax - POSITION_BYTES_MAX - 4 * 1024;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
 const KEY_REMOVAL = 'null';
 

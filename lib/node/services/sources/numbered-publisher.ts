@@ -81,7 +81,7 @@ export class NumberedPublisher {
         if (!listOf.has(channel)) {
           const isHolePermanent = code === 'order' && (isOverdue || withHole.has(channel));
           if (code === 'publisher-unknown' || isHolePermanent) listOf.set(channel, toRenumber);
-          else if (ERRORS[code]?.retry || code === 'not-upgraded') {
+          else if (ERRORS[code]?.retry) {
             listOf.set(channel, toRetry);
             const hasWaitedLong = waitMs === RETRY_DELAY_MAX_MS;
             if (toRetry.length === 0 && hasWaitedLong) this.#listener.onWaiting(result.message);

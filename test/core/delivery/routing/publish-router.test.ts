@@ -53,7 +53,6 @@ class RouterHarness {
     clock: { at: (now) => now },
     earlyInterests: { onPublish: () => {} },
     network: {
-      wireOf: () => undefined,
       linked: this.linked,
       nextHopTo: (owner) => this.nextHop ?? owner,
       forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),

@@ -20,7 +20,6 @@ const NAMES: { [K in NoteKind]: Record<string, Omit<FaultNote<K>, 'kind'>> } = {
   damaged: { 'damaged n1': { node } },
   rejoined: { 'rejoined n1': { node } },
   refilled: { 'refilled n1': { node } },
-  trusted: { 'trusted n1': { node } },
   failed: { 'failed n1 -5': { node, witnesses: -5 } },
   passed: { 'passed n1': { node } },
   apart: { 'apart n1': { node } },

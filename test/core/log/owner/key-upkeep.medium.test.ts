@@ -190,14 +190,6 @@ test('a node warns if it has to evict tombstones, but only while nodes are down 
   t.true(warns());
 });
 
-test('a bound key is removed instead of hidden while a node runs a release that would show it', (t) => {
-  const { cluster, owner, home, neighbour } = holding(3);
-  owner.core.onLinkUp(neighbour.core.id, neighbour.core.generation, cluster.now, undefined, 2);
-  cluster.isolate(home);
-  cluster.run(20_000);
-  t.like(neighbour.core.channels.store.keys.of('room')!.newestOf('a'), { isHidden: false, length: 0 });
-});
-
 for (const [link, otherEnd] of [
   ['two other nodes', 'home'],
   ['the owner and another node', 'owner'],
@@ -232,16 +224,6 @@ for (const [link, otherEnd] of [
     });
   }
 }
-
-test('a broken link is not reported to a node whose release does not know the message', (t) => {
-  const { cluster, owner, home, neighbour } = holding(3);
-  for (const { core } of [home, neighbour])
-    core.onLinkUp(owner.core.id, owner.core.generation, cluster.now, undefined, 3);
-  cluster.dropsFramesSilently = true;
-  cluster.cut(home, neighbour);
-  cluster.run(10_000);
-  t.false(owner.core.channels.health.hadFaultWithin(5_000, cluster.now));
-});
 
 for (const [when, pauseMs] of [
   ['at once', 0],

@@ -3,12 +3,11 @@ import test from 'ava';
 import { Peer } from '../../../../lib/core/log/replication/peer.js';
 import type { SlotState } from '../../../../lib/core/log/storage/slot.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
-import { WIRE_VERSIONS } from '../../../../lib/wire/peer/handshake.js';
 
 /** A peer with a backlog, whose fastest confirmation took `roundTripMs`. */
 function peerAt(roundTripMs: number): Peer {
   const peer = new Peer('peer' as NodeId);
-  peer.connect(1, WIRE_VERSIONS.wire);
+  peer.connect(1);
   peer.queueBacklog({} as SlotState);
   sendStep(peer, 1, 0);
   peer.takeConfirmed(1, roundTripMs);

@@ -3,13 +3,12 @@ import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../../../lib/core/log/options.js';
 import { Peer } from '../../../../lib/core/log/replication/peer.js';
 import type { LogId, NodeId } from '../../../../lib/wire/ids.js';
-import { WIRE_VERSIONS } from '../../../../lib/wire/peer/handshake.js';
 import { TestCluster } from '../../cluster.js';
 import { publishMany } from '../work-meter.js';
 
 function linkedPeer(): Peer {
   const peer = new Peer('peer' as NodeId);
-  peer.connect(1, WIRE_VERSIONS.wire);
+  peer.connect(1);
   return peer;
 }
 

@@ -7,10 +7,9 @@ import { SendTimes } from '../../../../lib/core/log/replication/send-times.js';
 import type { ReplicaProgress, SlotLog } from '../../../../lib/core/log/storage/log.js';
 import type { SlotState } from '../../../../lib/core/log/storage/slot.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
-import { WIRE_VERSIONS } from '../../../../lib/wire/peer/handshake.js';
 
 const CHANGES: readonly ((peer: Peer, now: number, n: number) => unknown)[] = [
-  (peer) => peer.connect(1, WIRE_VERSIONS.wire),
+  (peer) => peer.connect(1),
   (peer) => peer.disconnect(),
   (peer, _now, n) => peer.setLive(n % 2 === 0),
   (peer, now, n) => peer.queueLog({} as ReplicaProgress, now + n),
@@ -36,7 +35,7 @@ test('no peer is taken later than its time, or twice, whatever changes', (t) => 
   const property = fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
     const times = new SendTimes<Peer>();
     const peers = ['a', 'b', 'c'].map((id) => new Peer(id as NodeId, times));
-    for (const peer of peers) peer.connect(1, WIRE_VERSIONS.wire);
+    for (const peer of peers) peer.connect(1);
     return steps.every(([index, change, n], now) => {
       CHANGES[change]!(peers[index]!, now, n);
       if (peers.some(({ sendAt }) => sendAt < times.earliest)) return false;

@@ -383,8 +383,6 @@ test.serial(
     t.deepEqual(textsOf(resumed), ['b2', 'd1', 'd2']);
     const { body } = await call(node, `/v1/poll?after=${id}`);
     t.like(body, { gap: false, messages: [{ data: 'b2' }, { data: 'd1' }, { data: 'd2' }] });
-    // this is how a client of an earlier release polls the user's own channel
-    t.like((await call(node, '/v1/poll?age=5&wait=0&after=start')).body, { position: '1~' });
 
     await choose(...'abcdefghijklmnopq');
     t.regex((await call(node, '/v1/poll')).body.error.message, /17 channels.*at most 16/);

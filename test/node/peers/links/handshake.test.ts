@@ -14,7 +14,7 @@ import {
 } from '../../../../lib/wire/peer/handshake.js';
 
 /** `table`: version of the algorithm that computes the table. */
-const SETTINGS = { wire: 3, oldestWire: 2, cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
+const SETTINGS = { wire: 3, oldestWire: 2, cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1 };
 
 interface Fields extends Partial<LocalNode> {
   readonly secret?: string;
@@ -207,7 +207,9 @@ test('an introduction with any invalid field is refused', (t) => {
   const text = new TextDecoder().decode(encodeIntroduction(introduction));
   t.deepEqual(decodeIntroduction(encodeIntroduction(introduction)), introduction);
   const value = JSON.parse(text) as unknown[];
+  const unusedAt = 7;
   for (let i = 0; i < value.length; i++) {
+    if (i === unusedAt) continue;
     for (const wrong of [null, -1, 1.5, {}, 'x'.repeat(300), [1]]) {
       const changed = value.map((field, at) => (at === i ? wrong : field));
       t.throws(() => decodeIntroduction(new TextEncoder().encode(JSON.stringify(changed))), {

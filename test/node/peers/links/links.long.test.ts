@@ -32,7 +32,7 @@ interface Peer {
   readonly server: Server;
 }
 
-const SETTINGS = { ...WIRE_VERSIONS, cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
+const SETTINGS = { ...WIRE_VERSIONS, cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1 };
 
 async function startPeer(
   t: ExecutionContext,

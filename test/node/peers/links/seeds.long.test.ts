@@ -9,13 +9,7 @@ import { connect } from '../../../../lib/client/index.js';
 import { createNode, type Node } from '../../../../lib/index.js';
 import { peerUrlOf } from '../../../../lib/node/peers/links/addresses.js';
 import { withOptionNames } from '../../../../lib/node/process/warnings.js';
-import {
-  compareSettings,
-  encodeFirstHello,
-  isOtherRelease,
-  refusalOfOtherHello,
-  refusalReason,
-} from '../../../../lib/wire/peer/handshake.js';
+import { compareSettings, isOtherRelease, refusalReason } from '../../../../lib/wire/peer/handshake.js';
 import { balance } from '../../balancer.js';
 import { LASTING_TIMEOUT_MS, startNode, until, within } from '../../running.js';
 import { startWithoutWaiting } from '../../starting.js';
@@ -66,42 +60,37 @@ test('servers that are not nodes do not keep a node with `bootstrap` from starti
   t.false(warnings.some((text) => text.includes('release')));
 });
 
-for (const [release, onConnection, name] of [
-  ['0.1.0', (socket: WebSocket) => socket.once('message', () => socket.send(helloOf(1))), /runs halod 0\.1\.0/],
-  ['a later release', (socket: WebSocket) => socket.send(helloOf(3)), /runs a later release of halod \(handshake 3/],
-] as const) {
-  test(`a seed that runs ${release} is named, and no second cluster is started or advised`, async (t) => {
-    const seed = await webSocketServer(t, onConnection);
-    const { node, warnings } = startWithoutWaiting(t, { seeds: [seed], bootstrap: true });
-    t.true((await warned(warnings, name)).startsWith(seed));
-    await warned(warnings, /waits for the other nodes/);
-    t.is(node.state, 'joining');
-    t.false(warnings.some((text) => text.includes('bootstrap')));
-  });
-}
+test('a seed with another handshake is named, and no second cluster is started or advised', async (t) => {
+  const seed = await webSocketServer(t, (socket) => socket.send(helloOf(3)));
+  const { node, warnings } = startWithoutWaiting(t, { seeds: [seed], bootstrap: true });
+  t.true((await warned(warnings, /runs another release of halod \(handshake 3, here 2/)).startsWith(seed));
+  await warned(warnings, /waits for the other nodes/);
+  t.is(node.state, 'joining');
+  t.false(warnings.some((text) => text.includes('bootstrap')));
+});
 
-test('a node that 0.1.0 connects to says so', async (t) => {
+test('a node says so if one with another handshake connects to it', async (t) => {
   const node = await startNode(t);
   const warnings = warningsOf(node);
   const socket = new WebSocket(peerUrlOf(node.url));
   socket.on('open', () => socket.send(helloOf(1)));
-  t.regex(await warned(warnings, /runs halod 0\.1\.0/), /stop all nodes/);
-});
-
-test('a node does not take the question whether it runs 0.1.0 for a node of that release', (t) => {
-  t.is(refusalOfOtherHello(encodeFirstHello(new Uint8Array(32))), null);
-  t.not(refusalOfOtherHello(helloOf(1)), null);
+  t.regex(await warned(warnings, /runs another release/), /handshake 1, here 2\); upgrade the older one/);
 });
 
 test('releases without a common protocol are both named, within the length of a close reason', (t) => {
-  const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
-  const own = { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.2' };
-  const refusal = compareSettings(own, { ...settings, wire: 4, oldestWire: 3, release: '3.0.0' })!;
-  t.true(isOtherRelease(refusal));
-  t.is(
-    refusalReason(refusal),
-    'differs: the other node runs 1.0.0-rc.2 (protocol 1), this one 3.0.0 (protocol 4); upgrade one release at a time',
-  );
+  const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1 };
+  const own = { ...settings, wire: 6, oldestWire: 6, release: '2.0.0-dev' };
+  for (const [release, wire] of [
+    ['1.0.0-rc.5', 5],
+    ['30.0.0', 9],
+  ] as const) {
+    const refusal = compareSettings(own, { ...settings, wire, oldestWire: wire, release })!;
+    t.true(isOtherRelease(refusal));
+    t.is(
+      refusalReason(refusal),
+      `differs: the other node runs ${own.release} (protocol 6), this one ${release} (protocol ${wire}); upgrade one release at a time`,
+    );
+  }
 });
 
 test('nodes that advertise one load balancer and have it as their seed form a cluster, and warn', async (t) => {
@@ -161,13 +150,6 @@ test('messages for an app name options as the app writes them', (t) => {
     withOptionNames('add --trust-proxy 10.0.0.1, a --seed and --history-age, not --unknown or a--host'),
     'add `trustProxy` 10.0.0.1, a `seeds` and `historyAgeMs`, not --unknown or a--host',
   );
-});
-
-test('a node of wire version 1 learns how to upgrade, within the length of a close reason', (t) => {
-  const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
-  const own = { ...settings, wire: 4, oldestWire: 2, release: '10.10.10-beta.10' };
-  const refusal = compareSettings(own, { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.1' })!;
-  t.regex(refusalReason(refusal), /; upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first$/);
 });
 
 test('a node whose seed does not answer warns that it waits, and joins once the seed runs', async (t) => {

@@ -7,11 +7,9 @@ import { freePort } from '../../../../bench/harness/servers.js';
 import { completeOptions } from '../../../../lib/config/complete.js';
 import type { GivenOptions } from '../../../../lib/config/options.js';
 import { Core } from '../../../../lib/core/core.js';
-import { coreOptions, linkSecrets, localNode } from '../../../../lib/node/lifecycle/core-options.js';
+import { coreOptions } from '../../../../lib/node/lifecycle/core-options.js';
 import { Node } from '../../../../lib/node/node.js';
-import { loadIdentity } from '../../../../lib/node/peers/identity.js';
-import { PeerLinks } from '../../../../lib/node/peers/links/peer-links.js';
-import { call, until, within } from '../../running.js';
+import { call, until } from '../../running.js';
 
 const CHANNELS = Array.from({ length: 6 }, (_, i) => `chat:${i}`);
 const LONG = { history: 50 };
@@ -156,23 +154,6 @@ test.serial('messages and keys outlive the ages of one node, until all nodes hav
     drops(wrong)[0]!,
     /6 are values of keys that exceed keyAge.* exceed --history-age or their rule in --channels/,
   );
-});
-
-test.serial('a peer of an earlier release with other limits makes a node keep everything', async (t) => {
-  const node = await start(t, SHORT);
-  const options = completeOptions({ ...LONG, slots: 64 });
-  const self = localNode(options, await loadIdentity(options), 'http://127.0.0.1:1', linkSecrets(options));
-  const isUp = new Promise((onUp) => {
-    const ignored = () => undefined;
-    const ports = new Proxy({ onUp, tls: () => ({}) }, { get: (given, name) => Reflect.get(given, name) ?? ignored });
-    const links = new PeerLinks({ ...self, settings: { ...self.settings, wire: 3 } }, ports as never, ignored);
-    t.teardown(() => links.stop());
-    links.dial(node.url);
-  });
-  await within(isUp, 'the link');
-  await until(() => node.core.channels.store.limits.isGuessing, 'the digest');
-  await fill(node, 30);
-  t.is(held(node), 6 * 30);
 });
 
 test.serial('a start does not warn if only the oldest messages have expired while the node was down', async (t) => {

@@ -7,14 +7,10 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { Node } from '../../../../lib/node/node.js';
-import { testWithHistory } from '../../../compat/history.js';
-import { buildRelease, RELEASES } from '../../../compat/releases.js';
 import { emptyFolder } from '../../../compat/stored.js';
-import { python } from '../../../examples/python.js';
 import { testWithPython } from '../../../needs.js';
 import { call, startNode, until } from '../../running.js';
 import {
@@ -289,32 +285,3 @@ test.serial(
     t.true(first.renewals > 0);
   },
 );
-
-testWithHistory('workers and nodes work with those of the release before renewals', async (t) => {
-  const folder = await buildRelease(RELEASES.find(({ version }) => version === '1.0.0-rc.3')!);
-  const load = (path: string) => import(pathToFileURL(join(folder, 'dist/lib', path)).href);
-  const [{ createNode }, { publisher }] = [await load('index.js'), await load('client/index.js')];
-  const oldKinds: WorkerKind[] = [
-    (t, urls) => {
-      const [said, app] = [[] as unknown[], publisher(urls)];
-      app.consume('work', JOBS, ({ data }: { data: TestJob }) => said.push(`${data.name}#1`));
-      t.teardown(() => app.close());
-      return said;
-    },
-    (t, urls) =>
-      python(
-        t,
-        urls,
-        'halod.consume("work", lambda m: say(m["data"]["name"] + "#1"), match="job:*")',
-        join(folder, 'examples/python'),
-      ).said,
-  ];
-  for (const kind of [...oldKinds, inTypeScript, PLAIN_PYTHON]) {
-    const oldNode = oldKinds.includes(kind) ? undefined : await createNode({ port: 0, slots: 16 });
-    t.teardown(() => oldNode?.close({ drain: false }));
-    const { send, start, hears } = await stage(t, kind, oldNode);
-    const said = start({ concurrency: 1 });
-    for (const name of ['a1', 'a2']) await send(name).then(() => hears(said, `${name}#1`));
-    t.deepEqual(said, ['a1#1', 'a2#1']);
-  }
-});

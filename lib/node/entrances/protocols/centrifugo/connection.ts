@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../../../base/errors.js';
 import { LIMITS } from '../../../../base/limits.js';
+import { VERSION } from '../../../../base/version.js';
 import { rateError } from '../../../../core/clients/session/request-costs.js';
 import type { Entry } from '../../../../wire/entry/entry.js';
 import type { After, ServerMessage } from '../../../../wire/messages.js';
@@ -12,7 +13,6 @@ import type { Access, Credentials } from '../../../access/auth/authenticator.js'
 import { ExpiredToken } from '../../../access/auth/tokens.js';
 import { choiceOf, LONG_AGO } from '../../../access/chosen/choice.js';
 import { allowReading, checkMayRead } from '../../../access/reading.js';
-import { VERSION } from '../../../process/version.js';
 import { type OpenedSocket, WebSocketConnection } from '../../transports/websocket.js';
 import { applyNotice } from './api/connection-requests.js';
 import { ChosenSubscriptions } from './chosen-subscriptions.js';

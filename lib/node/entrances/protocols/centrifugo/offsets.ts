@@ -72,8 +72,8 @@ export function epochOf(newest: Position, logs: Iterable<LogId>): Position {
 
 /**
  * A loss of history is normally detected by the logs in a position, but an empty position has none. Its epoch therefore
- * contains the cluster's time instead. The time is encoded as the id of a lost log at entry 0, so that earlier releases
- * can parse it.
+ * contains the cluster's time instead. The time is encoded as the id of a lost log at entry 0, so that it is still
+ * a position.
  */
 const EMPTY_EPOCH = /^1~([0-9a-z]{8})-\.0$/;
 

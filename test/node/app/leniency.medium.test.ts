@@ -1,9 +1,5 @@
-/** What programs that were written for 0.1.0 rely on. */
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import test from 'ava';
 import { SignJWT } from 'jose';
-import { freePort } from '../../../bench/harness/servers.js';
 import { ERRORS as CLIENT_ERRORS } from '../../../lib/client/index.js';
 import { Revocations } from '../../../lib/core/clients/access/revocations.js';
 import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
@@ -21,19 +17,12 @@ test('an empty secret means none, unless that leaves the node open', async (t) =
   await t.throwsAsync(createNode({ ...options, authenticate: () => null }), { message: /the secret is empty/ });
 });
 
-test('boot, means and share() exist beside their successors', async (t) => {
+test('a node has the field `boot`, and an error code has `means`', async (t) => {
   const node = await startNode(t);
   const [self] = (await call(node, '/v1/cluster')).body.nodes;
   t.true(self.boot > 0 && self.boot === self.generation);
   for (const errors of [ERRORS, CLIENT_ERRORS])
     t.deepEqual(errors['not-found'], { status: 404, retry: false, means: 'no such path' });
-  const port = await freePort();
-  const probe = createServer().listen(port, '127.0.0.1');
-  await once(probe, 'listening');
-  await t.throwsAsync(node.share('127.0.0.1', port), { code: 'EADDRINUSE' });
-  await once(probe.close(), 'close');
-  await node.share('127.0.0.1', port);
-  t.is((await call({ url: `http://127.0.0.1:${port}` }, '/v1/cluster')).body.self, node.id);
 });
 
 test('fields and parameters of the caller are ignored, unless they look misspelt or misplaced', async (t) => {
