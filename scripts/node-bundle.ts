@@ -46,6 +46,8 @@ export async function writeNodeBundle(lib: string, separate: ReadonlySet<string>
       // the native helpers of ws stay out, because some bundlers replace them with empty modules
       define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
       plugins: [ownModules(outdir, separate), fewChunks(lib, shared), WITHOUT_REQUIRE],
+      // `fewChunks` imports modules only to place them, also those of packages that have no side effects
+      logOverride: { 'ignored-bare-import': 'silent' },
       metafile: true,
       write: false,
     });

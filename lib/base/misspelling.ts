@@ -1,27 +1,44 @@
-/** Distinguishes a misspelled name from one that a caller has added for its own use, and warns of misspelled options. */
-import { editDistance } from './nearest.js';
+/** Distinguishes a misspelled name from one that a caller has added for its own use. */
+import { HalodError } from './errors.js';
 
-/** The known name from which `name` differs by case, `_` and `-`, by a typo (two in a long name), or by a missing part. */
+/** Names that are one typo away from a known one, but are real words. */
+const COMMON_NAMES: readonly string[] = ['date', 'form', 'list', 'users'];
+
+/**
+ * Refuses only those unknown names that are one typo away from a known one. Others are ignored, because callers and
+ * proxies add their own, such as the cache buster `_=123`. `checked`: the names whose typos are refused; by default all
+ * known ones.
+ * @throws HalodError `bad-request`
+ */
+export function checkForTypos(kind: string, names: Iterable<string>, known: readonly string[], checked = known): void {
+  for (const name of names) {
+    if (known.includes(name) || COMMON_NAMES.includes(name)) continue;
+    const typed = name.toLowerCase();
+    // every short name is near some other, such as `ts` near `as`, so there only the case may differ
+    const meant = checked.find((each) => isNear(typed, each.toLowerCase(), /* lengthMin */ 4));
+    if (meant !== undefined)
+      throw new HalodError('bad-request', `unknown ${kind} ${JSON.stringify(name)}; did you mean ${meant}?`);
+  }
+}
+
+/** The known name from which `name` differs by case, `_` and `-`, by one typo, or by a missing part. */
 export function meantName(name: string, known: readonly string[]): string | undefined {
+  const lettersOf = (text: string): string => text.toLowerCase().replace(/[_-]/g, '');
   const typed = lettersOf(name);
-  const near = known.filter((meant) => isNear(typed, lettersOf(meant)));
-  // `kep` is near both `key` and `keep`, so prefer the name that contains all of its letters
-  const foreignLetters = (meant: string): number => [...typed].filter((c) => !lettersOf(meant).includes(c)).length;
-  const withSameLetters = near.find((meant) => lettersOf(meant) === typed);
-  return withSameLetters ?? near.sort((a, b) => foreignLetters(a) - foreignLetters(b))[0];
+  const isPartOf = (meant: string): boolean => typed.length > 4 && meant.includes(typed);
+  return known.find((meant) => isNear(typed, lettersOf(meant), /* lengthMin */ 3) || isPartOf(lettersOf(meant)));
 }
 
-function lettersOf(name: string): string {
-  return name.toLowerCase().replace(/[_-]/g, '');
-}
-
-function isNear(typed: string, meant: string): boolean {
-  if (typed === meant || (typed.length > 4 && meant.includes(typed))) return true;
-  // every name of two letters is one typo away from many others, so only a swap counts
-  if (meant.length < 3) return typed === meant[1]! + meant[0];
-  const typos = meant.length < 7 ? 1 : 2;
-  // comparing the lengths first is cheap, even if a client sends a very long name
-  return Math.abs(typed.length - meant.length) <= typos && editDistance(typed, meant) <= typos;
+/** Whether the names are equal or, if `meant` is long enough, one typo apart. It is linear, because a request may have many names. */
+function isNear(typed: string, meant: string, lengthMin: number): boolean {
+  if (meant.length < lengthMin || Math.abs(typed.length - meant.length) > 1) return typed === meant;
+  let i = 0;
+  while (i < typed.length && typed[i] === meant[i]) i++;
+  const restsMatch = (skipTyped: number, skipMeant: number) =>
+    typed.slice(i + skipTyped) === meant.slice(i + skipMeant);
+  // a wrong, an extra or a missing character, or else two swapped ones
+  if (restsMatch(1, 1) || restsMatch(1, 0) || restsMatch(0, 1)) return true;
+  return typed[i] === meant[i + 1] && typed[i + 1] === meant[i] && restsMatch(2, 2);
 }
 
 /** Users of other systems expect to pass a lifetime with each call, but in halod it is a setting of the channel. */

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { HalodError } from '../base/errors.js';
 import { LIMITS } from '../base/limits.js';
 import { ceilingMs } from '../base/retry.js';
-import { LineDecoder } from '../config/text.js';
+import { decoderFor, decodeText } from '../config/text.js';
 import type { PublishedResult } from '../wire/messages.js';
 import { checkSize } from '../wire/payload.js';
 import { checkArgument, checkEncoding } from './arguments.js';
@@ -111,21 +111,32 @@ async function publishLines(channel: string, options: PublishFlags): Promise<voi
   if (refused > 0) process.exitCode = EXIT.failed;
 }
 
-/** Yields the lines that have arrived so far. @throws CommandError at a line that cannot be decoded, after yielding the earlier ones */
+/** Yields the lines that have arrived so far. @throws CommandError at a chunk that is not text */
 async function* linesOfInput(): AsyncGenerator<string[]> {
-  const decoder = new LineDecoder();
-  const lines: string[] = [];
+  let decoder: TextDecoder | undefined;
+  let unfinished = '';
+  let count = 0;
   try {
+    // not with `node:readline`, which in newer versions also ends a line at U+2028 within a JSON string
     for await (const chunk of process.stdin) {
-      for (const line of decoder.push(chunk)) lines.push(line);
-      yield lines.splice(0);
+      decoder ??= decoderFor(chunk);
+      const parts = decodeText(chunk, decoder, { stream: true }).split('\n');
+      parts[0] = unfinished + parts[0];
+      unfinished = parts.pop()!;
+      const lines = parts.flatMap(linesIn);
+      count += lines.length;
+      yield lines;
     }
-    yield [decoder.end()].filter((last) => last !== '');
+    unfinished += decodeText(new Uint8Array(0), decoder);
+    if (unfinished !== '') yield linesIn(unfinished);
   } catch (error) {
-    yield lines;
-    const { message } = error as Error;
-    throw new CommandError('bad-input', `standard input: ${message}; only the lines before it were sent`);
+    throw new CommandError('bad-input', `standard input: ${(error as Error).message}; ${countOf(count, 'line')} sent`);
   }
+}
+
+/** `text` has no line feed. Files that were joined with `cat` have a byte order mark at the start of each. */
+function linesIn(text: string): string[] {
+  return text.replace(/^\ufeff|\r$/g, '').split('\r');
 }
 
 function* inBatches(messages: readonly string[]): Generator<string[]> {

@@ -2,7 +2,7 @@
  * Finds settings that keep clients out, and that were meant for a node but have not reached it. These are warnings,
  * because a program may leave a setting empty on purpose. `anonymous: false` is what keeps such a node closed.
  */
-import { editDistance } from '../base/nearest.js';
+import { meantName } from '../base/misspelling.js';
 import type { Environment } from './environment.js';
 import { environmentName, type GivenOptions, type NodeOptions, OPTIONS } from './options.js';
 
@@ -72,5 +72,5 @@ function causeOfLoss(variable: string, { environment, readsEnvironment }: Settin
 /** A mistake after `HALOD_` is an error already, so only the prefix, the case and the separators are left. */
 function isMisspelling(name: string, variable: string): boolean {
   const [, prefix = '', rest] = /^(?:SET |\$ENV:)?([A-Z]+)[_.-](.*?)(?:_FILE)?$/.exec(name.toUpperCase()) ?? [];
-  return `HALOD_${rest?.replace(/[.-]/g, '_')}` === variable && editDistance(prefix, 'HALOD') <= 1;
+  return `HALOD_${rest?.replace(/[.-]/g, '_')}` === variable && meantName(prefix, ['HALOD']) !== undefined;
 }

@@ -1,6 +1,6 @@
 /** Pipes and symbolic links in the place of regular files. */
 import { execFileSync } from 'node:child_process';
-import { mkdir, open, readdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { runRestore } from '../../lib/cli/backup/restore.js';
@@ -16,15 +16,11 @@ async function makePipe(t: ExecutionContext): Promise<string> {
   return path;
 }
 
-testOnUnix('a secret from a pipe is kept until the pipe gives another', async (t) => {
+testOnUnix('a secret from a pipe is read once, so that a reload does not wait for another writer', async (t) => {
   const pipe = await makePipe(t);
   const read = () => readSecretsFile(pipe, '--api-key-file');
-  await Promise.all([read(), writeFile(pipe, 'first')]);
-  t.deepEqual(await read(), ['first']);
-  // an idle reader keeps what is written in the pipe
-  const [idleReader] = await Promise.all([open(pipe), writeFile(pipe, 'second')]);
-  t.teardown(() => idleReader.close());
-  t.deepEqual([await read(), await read()], [['second'], ['second']]);
+  const [first] = await Promise.all([read(), writeFile(pipe, 'first')]);
+  t.deepEqual([first, await read()], [['first'], ['first']]);
 });
 
 testOnUnix('a restore from a pipe asks for a regular file', async (t) => {

@@ -31,16 +31,25 @@ test('lines of an open pipe are sent at once, and subscribe prints them as they 
   );
 });
 
-test('publish stops at a line that is not UTF-8, and names it', async (t) => {
+test('publish refuses input that is not text, and says how much it has sent', async (t) => {
   const node = await startNode(t);
-  const { code, stderr } = await run(['publish', 'a', '-', '--node', node.url], {
-    input: Buffer.from('{Bern}\nZürich\nChur\n', 'latin1'),
-  });
-  t.is(code, 1);
-  t.regex(stderr, /line 1 is not valid JSON.*line 2 is not UTF-8/s);
+  for (const encoding of ['latin1', 'utf16le'] as const) {
+    const input = Buffer.from(encoding === 'latin1' ? 'Bern\nZürich\n' : 'Bern\nChur\n', encoding);
+    const { code, stderr } = await run(['publish', 'a', '-', '--node', node.url], { input });
+    t.is(code, 1);
+    t.regex(stderr, /neither UTF-8 text, nor UTF-16 with a byte order mark; save it as UTF-8; 0 lines sent/);
+  }
+  t.deepEqual((await node.history('a')).messages, []);
+});
+
+test('publish takes any line ending and joined files, and names a line that is not JSON', async (t) => {
+  const node = await startNode(t);
+  const input = Buffer.from('1\r\n\ufeff2\r{Bern}\n"a\u2028b"\r');
+  const { stderr } = await run(['publish', 'a', '-', '--node', node.url], { input });
+  t.regex(stderr, /line 3 is not valid JSON/);
   t.deepEqual(
     (await node.history('a')).messages.map(({ data }) => data),
-    ['{Bern}'],
+    [1, 2, '{Bern}', 'a\u2028b'],
   );
 });
 

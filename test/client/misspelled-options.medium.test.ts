@@ -46,12 +46,12 @@ test('each call warns once of each misspelling, and not of names that are far fr
   );
 });
 
-test('a long name may have two typos, and a name of two letters only swapped ones', (t) => {
+test('a name may have one typo or lack a part, and one of two letters may only differ in case', (t) => {
   const known = ['id', 'key', 'keep', 'presence', 'backoffCapMs'];
   t.deepEqual(
-    ['di', 'ID', 'kye', 'kep', 'prescense', 'backoffCap', 'ts', 'if', 'kind', 'priority', ''].map((name) =>
+    ['ID', 'kye', 'kepp', 'presense', 'backoffCap', 'ts', 'if', 'kind', 'priority', ''].map((name) =>
       meantName(name, known),
     ),
-    ['id', 'id', 'key', 'keep', 'presence', 'backoffCapMs', undefined, undefined, undefined, undefined, undefined],
+    ['id', 'key', 'keep', 'presence', 'backoffCapMs', undefined, undefined, undefined, undefined, undefined],
   );
 });

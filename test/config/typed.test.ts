@@ -4,12 +4,10 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import fc from 'fast-check';
 import { readChannelPatterns } from '../../lib/config/channel-rules.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { NodeOptions } from '../../lib/config/options.js';
 import { resolveOptions } from '../../lib/config/resolve.js';
-import { decodeText, LineDecoder } from '../../lib/config/text.js';
 import { readTime } from '../../lib/config/time.js';
 import { Certificate } from '../../lib/node/process/tls/certificate.js';
 import { testWithOpenssl } from '../needs.js';
@@ -22,7 +20,6 @@ const ENCODINGS: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(text.replaceAll('\n', '\r')),
   (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
   (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  (text) => Buffer.from(text, 'utf16le'),
 ];
 
 async function fileWith(t: ExecutionContext, content: string | Buffer): Promise<string> {
@@ -36,23 +33,11 @@ async function resolve(flags: object, environment: Record<string, string> = {}):
   return (await resolveOptions({ flags: new Map(Object.entries(flags)), environment })).options;
 }
 
-test('text gives the same lines in every encoding, wherever its chunks end', (t) => {
-  const line = fc.string({ unit: fc.constantFrom('a', ' ', 'ü', '😀', 'Ċ', '\u0a0d') });
-  const property = fc.property(
-    fc.array(line),
-    fc.constantFrom(...ENCODINGS),
-    fc.integer({ min: 1, max: 9 }),
-    (more, encode, size) => {
-      const lines = ['first', ...more];
-      const bytes = encode(lines.join('\n'));
-      const decoder = new LineDecoder();
-      const read: string[] = [];
-      for (let at = 0; at < bytes.length; at += size) read.push(...decoder.push(bytes.subarray(at, at + size)));
-      t.deepEqual([...read, decoder.end()], lines);
-    },
-  );
-  fc.assert(property, { seed: 7, numRuns: 300 });
-  t.throws(() => decodeText(Buffer.from('a\nZürich\n', 'latin1')), { message: /line 2 is not UTF-8.*Latin-1/ });
+test('a file in another encoding is refused, with the cause', async (t) => {
+  const utf32 = Buffer.from(Uint32Array.from('\ufeffs3cret-s3cret', (char) => char.charCodeAt(0)).buffer);
+  for (const content of [Buffer.from('s3cret-Zürich', 'latin1'), Buffer.from('s3cret-s3cret', 'utf16le'), utf32])
+    for (const variable of ['HALOD_API_KEY_FILE', 'HALOD_CONFIG'])
+      await t.throwsAsync(resolve({}, { [variable]: await fileWith(t, content) }), { message: /save it as UTF-8$/ });
 });
 
 test('a file of secrets and a config file may have any encoding, and comments are not secrets', async (t) => {
@@ -73,13 +58,13 @@ test('a mistake in a file is named, and the secret in it is not quoted', async (
     ['HALOD_API_KEY_FILE', 's3cret-s3cret # new', /comment/],
     ['HALOD_API_KEY_FILE', 'API_KEY=s3cret-s3cret', /without NAME=/],
     ['HALOD_API_KEY_FILE', 's3cret-s3cret\u200b', /invisible/],
-    ['HALOD_CONFIG', `{"api-key": 's3cret-s3cret'}`, /line 1 has other quotes/],
-    ['HALOD_CONFIG', '{"api-key": "s3cret//s3cret",\n// note\n"port": 1}', /line 2 has a comment/],
-    ['HALOD_CONFIG', '{\n"api-key": "s3cret-s3cret",\n}', /line 2 has a comma after/],
+    ['HALOD_CONFIG', `{"api-key": 's3cret-s3cret'}`, /not valid JSON.*double quotes/],
+    ['HALOD_CONFIG', '{"api-key": "s3cret//s3cret",\n// note\n"port": 1}', /line 2; .*no comments/],
+    ['HALOD_CONFIG', '{\n"api-key": "s3cret-s3cret",\n}', /line 3; .*trailing commas/],
     ['HALOD_CONFIG', '{"data": "C:\\data"}', /single backslash/],
-    ['HALOD_CONFIG', '{"relay": true, "port": 1e3,\n"history": NaN}', /line 2 has a word without quotes/],
-    ['HALOD_CONFIG', 'api-key: s3cret-s3cret', /without quotes/],
-    ['HALOD_CONFIG', '{"port": 1\n"api-key": "s3cret-s3cret"}', /comma.* line 2/],
+    ['HALOD_CONFIG', '{"relay": true, "port": 1e3,\n"history": NaN}', /not valid JSON/],
+    ['HALOD_CONFIG', 'api-key: s3cret-s3cret', /not valid JSON/],
+    ['HALOD_CONFIG', '{"port": 1\n"api-key": "s3cret-s3cret"}', /not valid JSON at line 2/],
   ] as const) {
     const error = await t.throwsAsync(resolve({}, { [variable]: await fileWith(t, content) }), { message: cause });
     t.notRegex(error.message, /s3cret/);
@@ -174,12 +159,17 @@ testWithOpenssl('TLS files may have any encoding, and one that cannot be used is
   for (const encode of ENCODINGS)
     await open({ tlsCert: await fileWith(t, encode(cert)), tlsKey: await fileWith(t, encode(key)) });
   for (const [changes, message] of [
-    [{ tlsKey: await fileWith(t, '') }, /--tls-key: .*empty/],
-    [{ tlsCa: await fileWith(t, '\n') }, /--tls-ca: .*empty/],
+    [{ tlsKey: await fileWith(t, '') }, /--tls-key: .*no private key/],
+    [{ tlsCa: await fileWith(t, '\n') }, /--tls-ca: .*no certificate/],
     [{ tlsKey: other.tlsKey }, /--tls-key: .*does not belong/],
-    [{ tlsCert: files.tlsKey, tlsKey: files.tlsCert }, /--tls-cert: .*holds a private key/],
+    [{ tlsCert: files.tlsKey, tlsKey: files.tlsCert }, /--tls-cert: .*no certificate/],
     [{ tlsCert: await fileWith(t, cert.slice(0, 200)) }, /--tls-cert: .*cut off/],
-    [{ tlsCert: await fileWith(t, Buffer.from(cert.replace(/-.*-/g, ''), 'base64')) }, /--tls-cert: .*DER/],
+    [
+      { tlsCert: await fileWith(t, Buffer.from(cert.replace(/-.*-/g, ''), 'base64')) },
+      /--tls-cert: could not read a PEM file/,
+    ],
+    [{ tlsCert: await fileWith(t, cert.replace(/^/gm, '  ')) }, /--tls-cert: .*indented/],
+    [{ tlsKey: await fileWith(t, key.replaceAll('\n', '\n\n')) }, /--tls-key: .*empty lines/],
     [{ tlsKey: await fileWith(t, key.replaceAll('PRIVATE', 'ENCRYPTED PRIVATE')) }, /--tls-key: .*encrypted/],
   ] as const) {
     await t.throwsAsync(open(changes), { message });

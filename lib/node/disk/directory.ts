@@ -2,6 +2,7 @@
  * The files of `--data`. History is in `history-000012.log` and so on (journal-files.ts). Other files are replaced atomically.
  * A file with unreadable bytes is never deleted or replaced, but renamed to `*.damaged`.
  */
+
 import {
   closeSync,
   existsSync,
@@ -16,6 +17,7 @@ import {
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { readHeader } from './records.js';
 
 export interface NumberedFile {
@@ -77,12 +79,10 @@ export async function readIfThere(path: string): Promise<Buffer | null> {
   }
 }
 
-/** As `readIfThere`, for text. Editors on Windows may have added a byte order mark, or saved it as UTF-16. */
+/** As `readIfThere`, for text that an operator may have edited. */
 export async function readTextIfThere(path: string): Promise<string | null> {
   const bytes = await readIfThere(path);
-  if (bytes === null) return null;
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return new TextDecoder('utf-16be').decode(bytes);
-  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(bytes);
+  return bytes && legacyHookDecode(bytes);
 }
 
 /** Renames a file to `….damaged`, or to `….damaged.2` and so on if that exists. Returns the new path. */

@@ -6,7 +6,7 @@
 import { plainError } from '../../base/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
-import { checkForTypos } from '../../base/nearest.js';
+import { checkForTypos } from '../../base/misspelling.js';
 import { decodeStrictBase64, encodeBase64 } from '../base64.js';
 import { bufferOver, isUint } from '../bytes.js';
 import { ANONYMOUS, type Entry, positionAfter, shownFieldsOf } from '../entry/entry.js';
@@ -46,8 +46,7 @@ export function readJsonFrame(
 /** Extracts the data of a message to publish, and checks its size. JSON and MessagePack each have their own implementation. */
 type DataOf = (item: Fields) => Data;
 
-/** Both look for misspelled names, and may throw a HalodError. `CheckFields` is `CheckNames` with `kind` and `known` filled in. */
-type CheckNames = (kind: string, names: readonly string[], known: readonly string[]) => void;
+/** Looks for misspelled names. @throws HalodError */
 type CheckFields = (names: readonly string[]) => void;
 
 /** Checks a decoded frame, which is one message or a list of them. */
@@ -71,20 +70,16 @@ function toEachChannel({ channels, ...message }: Fields, dataOf: DataOf, checkFi
 }
 
 /** @throws HalodError if the body as a whole cannot be read */
-export function readPublishBody(
-  text: string,
-  checkNames: CheckNames = checkForTypos,
-  messageSize = LIMITS.dataBytesMax,
-): PublishCall {
+export function readPublishBody(text: string, messageSize = LIMITS.dataBytesMax): PublishCall {
   const dataOf: DataOf = (item) => jsonDataOf(item, messageSize);
-  const checkFields: CheckFields = (names) => checkNames('field', names, ITEM_FIELDS);
+  const checkFields: CheckFields = (names) => checkForTypos('field', names, ITEM_FIELDS);
   const value = parseMessages(text);
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
   if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value, dataOf, checkFields);
   if (value['messages'] === undefined) {
     // in a body without `channel`, an unknown field may be a misspelling of `messages`
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
-    return { single: true, items: [readItemOrError(value, dataOf, (names) => checkNames('field', names, fields))] };
+    return { single: true, items: [readItemOrError(value, dataOf, (names) => checkForTypos('field', names, fields))] };
   }
   // refuse these at the top level, because ignoring them would store the messages differently than their sender intended
   const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);

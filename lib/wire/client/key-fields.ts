@@ -1,6 +1,6 @@
 /** The fields of a publish that set a key or edit a message, and their validation, which all transports share. */
 import { HalodError } from '../../base/errors.js';
-import { checkForTypos } from '../../base/nearest.js';
+import { checkForTypos } from '../../base/misspelling.js';
 import type { MessageKind } from '../message-kind.js';
 import { checkId, checkKey } from '../names.js';
 
@@ -22,7 +22,7 @@ export const KEY_FIELDS = ['key', 'while', 'ifAbsent', 'replaces'] as const;
 
 /**
  * Refuses a misspelled key field among the options of a call, because ignoring `ifabsent` would overwrite a value. Typos of the
- * other options are ignored, as programs written for earlier releases expect.
+ * other options only cause a warning.
  * @throws HalodError `bad-request`
  */
 export function checkKeyOptions(options: object, known: readonly string[]): void {

@@ -5,9 +5,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { createLocalJWKSet, JSONWebKeySet, JWSHeaderParameters } from 'jose';
 import { HalodError } from '../../../base/errors.js';
-import { readFileOrPipe } from '../../../config/file-or-pipe.js';
 import { OptionError } from '../../../config/options.js';
-import { decodeText, parseJsonText } from '../../../config/text.js';
+import { parseJsonText, readTextFile } from '../../../config/text.js';
 import { readText } from '../../process/net/read-text.js';
 import { loadJose } from './load-jose.js';
 
@@ -108,7 +107,7 @@ export class KeySet {
   async #read(): Promise<void> {
     this.#triedAt = this.#ports.now();
     try {
-      const text = isUrl(this.#source) ? await download(this.#source) : decodeText(await readFileOrPipe(this.#source));
+      const text = await (isUrl(this.#source) ? download(this.#source) : readTextFile(this.#source));
       await this.#replace(parseJsonText(text) as JSONWebKeySet);
     } catch (error) {
       return this.#onFailure(`${this.#source} does not give a JSON Web Key Set: ${reasonOf(error)}`);

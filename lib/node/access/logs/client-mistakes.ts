@@ -1,26 +1,17 @@
-/**
- * Warns operators of refused subscriptions and misspelt names in requests. Any client can cause these warnings, so
- * their number is limited.
- */
+/** Warns operators of refused subscriptions. Any client can cause these warnings, so their number is limited. */
 import type { HalodError } from '../../../base/errors.js';
-import { meantName } from '../../../base/misspelling.js';
-import { COMMON_NAMES, checkForTypos } from '../../../base/nearest.js';
 import { starHint } from '../../../wire/client/pattern-pages.js';
 import { ANONYMOUS } from '../../../wire/entry/entry.js';
 import type { Stats } from '../../process/stats.js';
 
 const REFUSALS_MAX = 20;
 const REFUSALS_WINDOW_MS = 60_000;
-/** Each unknown name is checked for a misspelling only once, and at most this many names are checked. */
-const NAMES_MAX = 1_000;
-const NAME_LENGTH_MAX = 40;
 /** Every page with `halod/ai` asks for this channel and expects a refusal, to make sure that chats are private. */
 const NOBODYS_CHAT = 'ai:%:chat:check';
 
 export class ClientMistakes {
   readonly #stats: Stats;
   readonly #warn: (text: string) => void;
-  readonly #seenNames = new Set<string>();
   #hasWarnedOfPattern = false;
   #windowStart = Number.NEGATIVE_INFINITY;
   #refusalsInWindow = 0;
@@ -45,32 +36,11 @@ export class ClientMistakes {
     this.#warn(`refused ${describeAccount(account)}: ${message}${rest}`);
   };
 
-  /**
-   * Refuses the typos that `checkForTypos` finds. Other misspellings only cause a warning, because earlier releases accept them.
-   * @throws HalodError `bad-request`
-   */
-  readonly checkNames = (kind: string, names: readonly string[], known: readonly string[]): void => {
-    checkForTypos(kind, names, known);
-    this.warnOfMisspellings(kind, names, known);
-  };
-
   /** Warns of the first subscription to a name that looks like a pattern. */
   noteChannel(channel: string): void {
     if (this.#hasWarnedOfPattern || !channel.includes('*')) return;
     this.#hasWarnedOfPattern = true;
     this.#warn(starHint(channel));
-  }
-
-  warnOfMisspellings(kind: string, names: readonly string[], known: readonly string[]): void {
-    for (const name of names) {
-      if (known.includes(name) || COMMON_NAMES.includes(name) || name.length > NAME_LENGTH_MAX) continue;
-      const key = `${kind} ${name} ${known}`;
-      if (this.#seenNames.has(key) || this.#seenNames.size >= NAMES_MAX) continue;
-      this.#seenNames.add(key);
-      const meant = meantName(name, known);
-      if (meant === undefined) continue;
-      this.#warn(`the ${kind} ${JSON.stringify(name)} of an HTTP request is ignored; did you mean ${meant}?`);
-    }
   }
 }
 

@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
-import { decodeWhole } from '../../../config/text.js';
+import { decoderFor } from '../../../config/text.js';
 import { rateError } from '../../../core/clients/session/request-costs.js';
 import { parseJson } from '../../../wire/json.js';
 import type { After } from '../../../wire/messages.js';
@@ -140,8 +140,8 @@ export function checkBodyHeaders(headers: IncomingHttpHeaders, bytesMax = LIMITS
 
 /** A body that was read from a file may begin with a byte order mark, or be UTF-16. @throws if it is not text */
 export function bodyText(body: Buffer): string {
-  // a shortcut for plain UTF-8; in UTF-16, a zero byte would follow the brace
-  return body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeWhole(body);
+  // a shortcut for plain UTF-8
+  return body[0] === OPEN_BRACE && isUtf8(body) ? body.toString() : decoderFor(body).decode(body);
 }
 
 /** @throws HalodError `bad-json`, `bad-request`, `too-large` */

@@ -7,7 +7,7 @@ export const INTRODUCTION = [
   '**Bodies** are JSON. The content type may be `application/json`, that of a form, or missing. It must not be `text/plain`, which `fetch` sends by default.',
   '**Errors** are JSON too: `{ error: { code, message, retry } }`. If `retry` is true, the same request may succeed later or at another node.',
   '**Names** in a URL must be percent-encoded. A path cannot contain the names `.` and `..`, so several calls also take their names in the query.',
-  '**Unknown parameters and fields** are ignored, except by calls that delete or revoke. A clear misspelling is always refused. For a possible one, such as `kye`, the node logs one warning.',
+  '**Unknown parameters and fields** are ignored, except by calls that delete or revoke. A clear misspelling is always refused.',
 ];
 
 interface CallText {

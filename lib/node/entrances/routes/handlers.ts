@@ -71,11 +71,7 @@ export async function publish(call: Call, context: ChannelCallContext): Promise<
   const body = await readBody(request, quotas, frameBytesMaxOf(context.options));
   await passIntake(body, context);
   if (mustRefuseAsStale(call.arrivedAt, context)) throw plainError('copies');
-  const {
-    single,
-    items,
-    repeatedBytes = 0,
-  } = readPublishBody(body, context.mistakes.checkNames, context.options.messageSize);
+  const { single, items, repeatedBytes = 0 } = readPublishBody(body, context.options.messageSize);
   // many requests may have been admitted before the first body was read, so check again, without this request's charge
   const bytes = announcedBytes(request) || Buffer.byteLength(body);
   if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';
+import { checkForTypos } from '../../../base/misspelling.js';
 import { checkNames } from '../../../base/nearest.js';
 import { RateExceeded } from '../../../core/clients/session/request-costs.js';
 import { PEER_PATH } from '../../../wire/peer/handshake.js';
@@ -133,7 +134,7 @@ export class Router {
     const { method, operator, path, query = [] }: CallSpec = CALLS[name];
     if (operator && this.#scope === 'public') throw onlyAtAdminPort(path);
     // a DELETE refuses every unknown parameter, because ignoring one could delete too much
-    const check = method === 'DELETE' ? checkNames : this.#context.mistakes.checkNames;
+    const check = method === 'DELETE' ? checkNames : checkForTypos;
     // monitoring tools may add parameters of their own to other paths, such as /metrics
     if (path.startsWith('/v1/')) check('query parameter', [...target.query.keys()], [...query, ...COMMON_QUERY]);
     const call = { request, response, target, rest, arrivedAt, port: this.#port };

@@ -1,17 +1,16 @@
 /** The body of a stream or poll that is requested with POST, because its channels and positions do not fit into a URL. */
 
 import { HalodError } from '../../../base/errors.js';
+import { checkForTypos } from '../../../base/misspelling.js';
 import type { NodeOptions } from '../../../config/options.js';
 import { readPresenceRequest } from '../../../wire/client/presence-request.js';
 import type { After, PresenceRequest } from '../../../wire/messages.js';
 import { checkChannel } from '../../../wire/names.js';
 import { parseAfter } from '../../../wire/position/after.js';
-import type { ClientMistakes } from '../../access/logs/client-mistakes.js';
 import { parseObject } from '../http/request.js';
 
 interface ParsingContext {
   readonly options: NodeOptions;
-  readonly mistakes: ClientMistakes;
 }
 
 export interface Subscriptions {
@@ -23,11 +22,9 @@ export interface Subscriptions {
 }
 
 /** @throws HalodError */
-export function parseSubscriptions(body: string, { options, mistakes }: ParsingContext): Subscriptions {
+export function parseSubscriptions(body: string, { options }: ParsingContext): Subscriptions {
   const channelsMax = options.clientChannels;
-  const fields = parseObject(body);
-  mistakes.warnOfMisspellings('field', Object.keys(fields), ['channels', 'waitMs']);
-  const { channels, waitMs } = fields;
+  const { channels, waitMs } = parseObject(body);
   // one more for the user's own channel
   if (!Array.isArray(channels) || channels.length > channelsMax + 1) {
     throw new HalodError('bad-request', `channels must be a list of at most ${channelsMax} objects`);
@@ -43,7 +40,7 @@ export function parseSubscriptions(body: string, { options, mistakes }: ParsingC
     if (typeof channel !== 'string')
       throw new HalodError('bad-channel', 'each item of channels needs a field channel, which must be a string');
     checkChannel(channel);
-    mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence', 'wasChosen']);
+    checkForTypos('field', Object.keys(item), ['channel', 'after', 'presence', 'wasChosen']);
     if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');
     parseAfter(after); // throws if it is invalid
     starts.set(channel, after);

@@ -18,7 +18,6 @@ import { isProxied } from '../../access/auth/proxied.js';
 import type { PublishHook } from '../../access/auth/publish-hook.js';
 import { refusalDelayMs } from '../../access/limits/intake.js';
 import type { Quotas } from '../../access/limits/quotas.js';
-import type { ClientMistakes } from '../../access/logs/client-mistakes.js';
 import type { SocketKeeper } from '../connections/sockets.js';
 import { announcedBytes, bodyText, checkBodyHeaders, joined } from '../http/request.js';
 import { destroy, endWithTimeout, publishResultOf, UNREAD_LINGER_MS } from '../http/respond.js';
@@ -42,7 +41,6 @@ export interface FastPathContext extends StoringContext {
   readonly quotas: Quotas;
   readonly publishHook: PublishHook;
   readonly bodies: { readonly ofApps: BodyBudget; readonly ofClients: BodyBudget };
-  readonly mistakes: ClientMistakes;
   wasStalled(): boolean;
 }
 
@@ -293,9 +291,9 @@ class FastConnection {
 }
 
 /** Null for an invalid body, which is handed over to `node:http` and refused there. */
-function tryRead(body: Buffer, { mistakes, options }: FastPathContext): PublishCall | null {
+function tryRead(body: Buffer, { options }: FastPathContext): PublishCall | null {
   try {
-    return readPublishBody(bodyText(body), mistakes.checkNames, options.messageSize);
+    return readPublishBody(bodyText(body), options.messageSize);
   } catch {
     return null;
   }
