@@ -3,6 +3,7 @@ export const PROGRAMS = {
   counts: 'the function calls and allocated bytes of a message, which a test keeps within a budget',
   deploys: 'whether rolling and blue/green deploys lose anything',
   earlier: 'the CPU time of a delivery, beside an earlier release',
+  'fast-path': 'the CPU time of publishes and upgrades with and without node:http',
   guest: 'the time and memory that a node adds to the start of an app, beside Socket.IO',
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
   'large-messages': 'what messages of 1 MB in one room do to the nodes and to other users',
