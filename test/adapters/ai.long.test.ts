@@ -1,6 +1,5 @@
 /** halod/ai with the SDK's `Chat`, a remote publisher and tokens. test/examples runs `useChat` in a browser. */
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { Chat } from '@ai-sdk/react';
@@ -17,7 +16,7 @@ import {
 } from '../../lib/adapters/ai/index.js';
 import { connect, publisher } from '../../lib/client/index.js';
 import { createToken, type GivenOptions, type Node } from '../../lib/index.js';
-import { ROOT } from '../architecture/sources.js';
+import { readPage } from '../docs/pages.js';
 import { startNode, until } from '../node/running.js';
 
 const apiKey = 'the api key of this test';
@@ -125,7 +124,7 @@ for (const ending of ENDINGS) {
 
   test(`in the recipe for plain text, an answer that ends with ${ending} ${isWhole ? 'is done' : 'fails'}`, async (t) => {
     for (const path of ['docs/streams.md', 'examples/answers/worker.ts']) {
-      const [recipe] = /^function tokensOf.*?^}/ms.exec(await readFile(join(ROOT, path), 'utf8'))!;
+      const [recipe] = /^function tokensOf.*?^}/ms.exec(await readPage(path))!;
       const { code } = await transform(recipe, { loader: 'ts' });
       const run = new Function('streamText', 'model', `${code}; return tokensOf()`);
       const piped = run((options: object) => streamText({ ...options, ...call })).pipeTo(new WritableStream());

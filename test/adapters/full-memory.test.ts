@@ -1,6 +1,5 @@
 /** What users store through adapters. If one of them fills a node's memory, the older messages of others stay. */
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+
 import { HocuspocusProvider, HocuspocusProviderWebsocket } from '@hocuspocus/provider';
 import { Hocuspocus, Server } from '@hocuspocus/server';
 import { createUIMessageStream } from 'ai';
@@ -11,7 +10,7 @@ import { channelOf, createPubSub } from '../../lib/adapters/graphql/index.js';
 import { createExtension } from '../../lib/adapters/hocuspocus/index.js';
 import { streamStore } from '../../lib/adapters/resumable-stream/index.js';
 import type { Node } from '../../lib/index.js';
-import { ROOT } from '../architecture/sources.js';
+import { readPage } from '../docs/pages.js';
 import { startNode, until } from '../node/running.js';
 import { client, RECOVERY, serve } from './socket-io-servers.js';
 
@@ -64,7 +63,7 @@ test("the manual's recipe erases the AI chats of one user", async (t) => {
   const node = await startNode(t, { slots: 64 });
   const users = ['alice', 'alice:2', 'alice2'];
   for (const user of users) await ask(node, user, 'first', 'photo', 'Hello');
-  const page = await readFile(join(ROOT, 'docs/messages.md'), 'utf8');
+  const page = await readPage('docs/messages.md');
   const [, recipe] = /import { chatPrefix }.*?\n(.*?)```/s.exec(page)!;
   await new Function('node', 'chatPrefix', `return (async () => { ${recipe} })()`)(node, chatPrefix);
   for (const user of users) {

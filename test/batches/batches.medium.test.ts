@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { ROOT } from '../architecture/sources.js';
 import { hasDeadlines } from './isolation.js';
-import { FOLDER, longRounds } from './lanes.js';
+import { FOLDER, longLanes } from './lanes.js';
 
 const FILES = {
   'events.js': 'export const events = []; export const nextTurn = () => new Promise(setImmediate);',
@@ -67,11 +67,10 @@ test('a path without tests is an error', async (t) => {
 });
 
 test('each file is in one lane, and the slowest come first', (t) => {
-  const names = ['cli/log', 'compat/released-tests', 'core/hostile-frames', 'sim/judge/judge', 'tutorial/tutorial'];
-  const lanes = longRounds(names.map((name) => `${name}.long.test.js`)).flat();
+  const names = ['cli/log', 'core/hostile-frames', 'sim/judge/judge', 'tutorial/tutorial'];
+  const lanes = longLanes(names.map((name) => `${name}.long.test.js`));
   t.deepEqual(Object.fromEntries(lanes.map(({ name, files }) => [name, files.map((file) => file.split('.')[0])])), {
     'real-time': ['tutorial/tutorial', 'cli/log'],
-    alone: ['compat/released-tests'],
     computing: ['sim/judge/judge', 'core/hostile-frames'],
   });
 });

@@ -5,17 +5,19 @@ import { hasDeadlines } from './isolation.js';
 export const FOLDER = join('dist', 'test');
 
 export interface Lane {
-  readonly name: 'single' | 'alone' | `${'medium-' | ''}${'real-time' | 'computing'}`;
+  readonly name: 'single' | 'released-manual' | `${'medium-' | ''}${'real-time' | 'computing'}`;
   /** Relative to `FOLDER`, in the order in which they start. */
   readonly files: readonly string[];
   /** Overrides AVA's configuration in package.json. */
-  readonly settings: { readonly concurrency: number; readonly timeout?: string };
+  readonly settings: {
+    readonly concurrency: number;
+    readonly timeout?: string;
+    readonly environmentVariables?: object;
+  };
 }
 
 /** These tests use virtual time or none. */
 const COMPUTING = /^(?:architecture|core|sim|types|wire)\/|^bench\/traffic/;
-/** These long tests run a whole suite with lanes of its own. Beside other lanes, both would miss their deadlines. */
-const ALONE = /^compat\/released-tests/;
 /** The slowest long tests start first, so that none of them is left to run alone at the end. */
 const SLOWEST = [
   'examples/frameworks',
@@ -79,20 +81,33 @@ export function mediumLanes(files: readonly string[]): Lane[] {
   ];
 }
 
-/** The rounds run one after another, and the lanes of a round side by side. */
-export function longRounds(files: readonly string[]): Lane[][] {
+export function longLanes(files: readonly string[]): Lane[] {
   const slowest = SLOWEST.flatMap((prefix) => files.filter((file) => file.startsWith(prefix)));
-  const [computing, timed] = partition([...new Set([...slowest, ...files])], onlyComputes);
-  const [alone, others] = partition(timed, (file) => ALONE.test(file));
+  const [computing, others] = partition([...new Set([...slowest, ...files])], onlyComputes);
   return [
-    [
-      // two files keep two cores busy, and a third would only make their nodes wait for a core
-      { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '10m' } },
-      { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
-    ],
-    [{ name: 'alone', files: alone, settings: { concurrency: 1, timeout: '15m' } }],
+    // two files keep two cores busy, and a third would only make their nodes wait for a core
+    { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '10m' } },
+    { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
   ];
 }
+
+/** The tests that run the manual's programs run once more, with the manual of the last release (test/docs/pages.ts). */
+export const RELEASED_MANUAL: Lane = {
+  name: 'released-manual',
+  files: [
+    'tutorial/tutorial.long',
+    'surroundings/logins.long',
+    'surroundings/logout.long',
+    'surroundings/routers.long',
+    'adapters/ai.long',
+    'adapters/full-memory',
+    'docs/code.long',
+    'docs/starts.long',
+    'docs/online-table',
+    'node/app/stream-recipe',
+  ].map((name) => `${name}.test.js`),
+  settings: { concurrency: 2, timeout: '10m', environmentVariables: { MANUAL: 'released' } },
+};
 
 function onlyComputes(file: string): boolean {
   return COMPUTING.test(file) && !hasDeadlines(join(FOLDER, file), FOLDER);

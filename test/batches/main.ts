@@ -8,8 +8,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { constants, getPriority, setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { isInCheckout, LAST_RELEASE } from '../compat/releases.js';
 import { filesAt, filesOf } from './files.js';
-import { type Lane, longRounds, mediumLanes, singleLane } from './lanes.js';
+import { type Lane, longLanes, mediumLanes, RELEASED_MANUAL, singleLane } from './lanes.js';
 import { writeBatches, writeConfig } from './write.js';
 
 const AVA = 'node_modules/ava/entrypoints/cli.mjs';
@@ -46,8 +47,9 @@ function batched(lane: Lane): Lane {
 function planRounds(): Lane[][] {
   if (paths.length > 0) return [[batched(singleLane(filesAt(paths)))]];
   if (suite === 'quick') return [[batched(singleLane(filesOf('quick')))]];
-  if (suite === 'long') return [mediumLanes(filesOf('medium')).map(batched), ...longRounds(filesOf('long'))];
-  return longRounds(filesOf(suite!));
+  if (suite !== 'long') return [longLanes(filesOf(suite!))];
+  const released = isInCheckout(LAST_RELEASE) ? [RELEASED_MANUAL] : [];
+  return [mediumLanes(filesOf('medium')).map(batched), longLanes(filesOf('long')), released];
 }
 
 // Test files leave results here that others need too, such as the packed package.

@@ -1,4 +1,4 @@
-/** The commands only gain flags, and their `--json` only gains fields. */
+/** The commands have the listed flags, and their `--json` has the listed fields. */
 import test from 'ava';
 import { commandLines, isAboutCommand } from './public/commands.js';
 import { brokenLines, readList } from './public/list.js';

@@ -1,4 +1,4 @@
-/** What is public only grows. public.long.test.ts checks the commands. */
+/** What is listed as public is there. public.long.test.ts checks the commands. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -15,6 +15,7 @@ import { openTestbed, PATIENCE_MS } from '../process/started.js';
 import { SeededRandom } from '../sim/world-random.js';
 import { Boards } from './boards.js';
 import { testWithHistory } from './history.js';
+import { startJobs } from './jobs.js';
 import { buildRelease, LAST_RELEASE, loadRelease } from './releases.js';
 import { emptyFolder, readChannel } from './stored.js';
 
@@ -124,8 +125,8 @@ async function assertBackupIsWhole(
 }
 
 /** On the same port, because readers without the library know only the first addresses. */
-function restart(cluster: TortureCluster, name: string): Promise<unknown> {
-  return cluster.start(name, ['--port', new URL(cluster.node(name).url).port]);
+function restart(cluster: TortureCluster, name: string, release?: string): Promise<unknown> {
+  return cluster.start(name, ['--port', new URL(cluster.node(name).url).port], release);
 }
 
 async function untilAcked(testbed: TortureTestbed): Promise<void> {
@@ -174,6 +175,7 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
   await startLoad(t, testbed);
   const staying = libraries.map(({ connect }, i) => new Watcher(t, connect(cluster.urls, { user: `u${i}` }), 'lobby'));
   const boards = new Boards(t, libraries, cluster.urls);
+  const stopAndCheckJobs = await startJobs(t, libraries, cluster.urls);
   await untilAcked(testbed);
 
   const versions = new Map(NAMES.map((name) => [name, version]));
@@ -198,18 +200,21 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
     for (const node of cluster.live) await assertNoAlarm(t, node);
     t.log(`step ${step}: ${[...versions.values()].join(', ')}`);
   }
+  await stopAndCheckJobs();
   await boards.stop();
   await boards.assertKept(cluster.urls);
   await assertNothingWentWrong(t, testbed);
   for (const { seen } of staying) t.deepEqual(seen, kept);
 
-  // the disks have it all too
+  // the disks have it all too, also for the last release
   const readRooms = () => Promise.all(ROOMS.map(async (room) => (await idsIn(cluster.live[0]!, room)).join()));
   const before = await readRooms();
-  await Promise.all(cluster.live.map((node) => node.kill()));
-  await Promise.all(NAMES.map((name) => restart(cluster, name)));
-  await cluster.untilAgreed(PATIENCE_MS);
-  t.deepEqual(await readRooms(), before);
-  await assertEnded(t, cluster.live, ended);
-  await boards.assertKept(cluster.urls);
+  for (const folder of [undefined, release]) {
+    await Promise.all(cluster.live.map((node) => node.kill()));
+    await Promise.all(NAMES.map((name) => restart(cluster, name, folder)));
+    await cluster.untilAgreed(PATIENCE_MS);
+    t.deepEqual(await readRooms(), before);
+    await assertEnded(t, cluster.live, ended);
+    await boards.assertKept(cluster.urls);
+  }
 });

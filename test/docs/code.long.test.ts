@@ -79,8 +79,9 @@ test('every block of TypeScript in the manual compiles', async (t) => {
   t.is(await errorsIn(t, [TYPES_PAGE]), '');
 });
 
-test('the test on the page about testing passes', async (t) => {
-  const folder = await newFolder(t);
-  await writeFile(join(folder, 'app.test.js'), blocksOf(pages.get('docs/testing.md')!)[0]![2]!);
-  t.is(await failureOf(folder, 'app.test.js'), '');
-});
+for (const path of ['docs/testing.md', 'docs/guarantees.md'])
+  test(`the first program of ${path} runs`, async (t) => {
+    const folder = await newFolder(t);
+    await writeFile(join(folder, 'app.test.js'), blocksOf(pages.get(path)!)[0]![2]!);
+    t.is(await failureOf(folder, 'app.test.js'), '');
+  });

@@ -10,6 +10,7 @@ import type { ExecutionContext } from 'ava';
 import { writeCertificate } from '../../bench/harness/credentials.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import type * as entry from '../../lib/index.js';
+import { readReleased } from '../compat/released-manual.js';
 import { isInCheckout, LAST_RELEASE, loadRelease } from '../compat/releases.js';
 import { emptyFolder } from '../compat/stored.js';
 import { startCluster, startNode } from '../node/running.js';
@@ -25,6 +26,7 @@ const CALLS: Record<string, (t: ExecutionContext, ...args: never[]) => Promise<u
     return [(await startNode(t, { tlsCert: cert, tlsKey: key })).url, cert];
   },
   'last-release': async () => (isInCheckout(LAST_RELEASE) ? LAST_RELEASE.commit : null),
+  'released-page': (_t, path: string) => readReleased(path),
   'released-node': async (t) => {
     const { createNode } = await loadRelease<typeof entry>(LAST_RELEASE, 'index.js');
     const node = await createNode({ port: 0 });

@@ -59,7 +59,7 @@ def test_history_reads_on_where_large_messages_fill_a_page(host, connect):
         assert [n for n, _ in data(client.history("a", **query))] == list(expected)
 
 
-def test_without_an_answer_history_raises_unreachable_with_the_error_of_the_network_as_its_cause(unused, dead_url, connect, monkeypatch):
+def test_without_an_answer_history_raises_unreachable_with_its_cause(unused, dead_url, connect, monkeypatch):
     down = raised(connect(dead_url).history, "a")
     unused.listen()
     monkeypatch.setattr("halod._calls.ANSWER_MAX_S", 2)

@@ -14,7 +14,7 @@ def test_an_untrusted_certificate_is_logged_until_it_is_installed(host, connect,
     url, certificate = host("node-with-tls")
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "roots.pem"))
     client, got = connect(url), []
-    assert isinstance(raised(client.history, "a").reason, ssl.SSLCertVerificationError)
+    assert isinstance(raised(client.history, "a").__cause__.reason, ssl.SSLCertVerificationError)
     publishing = background(client.publish, "a", 1, None, 120)
     background(lambda: got.append(next(client.subscribe("a", after="start"))))
     until(lambda: all(re.search(f"WARNING.*{what}.*certificate", caplog.text) for what in ("publish", "subscription")))

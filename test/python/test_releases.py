@@ -74,13 +74,18 @@ def test_the_wheel_has_the_version_the_licence_and_a_description():
     assert "AsyncHalod" in wheel.metadata["Description"]
 
 
-def blocks_of_manual():
-    manual = (ROOT / "docs/python.md").read_text()
+@pytest.fixture(params=["current", "released"])
+def blocks_of_manual(request, host):
+    if request.param == "released":
+        request.getfixturevalue("last_release")
+        manual = host("released-page", "docs/python.md")
+    else:
+        manual = (ROOT / "docs/python.md").read_text()
     return re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
 
 
-def test_the_code_in_the_manual_passes_a_strict_type_check(tmp_path):
-    for n, code in enumerate(blocks_of_manual()):
+def test_the_code_in_the_manual_passes_a_strict_type_check(blocks_of_manual, tmp_path):
+    for n, code in enumerate(blocks_of_manual):
         (tmp_path / f"block{n}.py").write_text(code)
     # reading the types of these libraries would take most of the time
     skipped = "[mypy-django.*,fastapi.*,httpcore.*,httpx.*,pytest.*]\nignore_missing_imports = True\nfollow_imports = skip\n"
@@ -88,9 +93,9 @@ def test_the_code_in_the_manual_passes_a_strict_type_check(tmp_path):
     subprocess.run([sys.executable, "-m", "mypy", "--strict", "--allow-untyped-decorators", "."], cwd=tmp_path, check=True)
 
 
-def test_the_token_of_the_manual_works(guarded_url):
+def test_the_token_of_the_manual_works(blocks_of_manual, guarded_url):
     names = {}
-    exec(next(code for code in blocks_of_manual() if "jwt" in code), names)
+    exec(next(code for code in blocks_of_manual if "jwt" in code), names)
     client = Halod(guarded_url, key=names["token_for"](42, "7", SECRET))
     client.publish("chat:7", "hi")
     assert next(client.subscribe("chat:7", "order:7", last=1))["user"] == "42"

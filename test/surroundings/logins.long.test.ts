@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createServer, type Server } from 'node:http';
+import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
@@ -14,23 +14,16 @@ import cookieSession from 'cookie-session';
 import express from 'express';
 import { nodeCommand, startNodeProcess } from '../../lib/cli/start/processes.js';
 import { type ClientOptions, connect } from '../../lib/client/index.js';
-import {
-  type Authenticate,
-  type CreateNodeOptions,
-  createNode,
-  createToken,
-  type Node,
-  toRequest,
-} from '../../lib/index.js';
+import { type Authenticate, createToken, type Node } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
 import { evaluate, hasLogin, readBlocks, startCommandsIn, startsNode } from '../docs/recipes.js';
+import { listen, SECRET, startRecipe } from '../docs/start-recipe.js';
 import { testsThatNeed } from '../needs.js';
 import { post, within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { FOLDER, HAS_LOGINS, INSTALL_LOGINS, loadSessions } from './login-libraries.js';
 
 const PYTHON = join(ROOT, 'node_modules/.python/bin/python');
-const SECRET = 'the secret of this test, which is long enough';
 const API_KEY = 'the api key of this test, which is long enough';
 const TEXT = 'for members only';
 
@@ -48,7 +41,7 @@ for (const block of blocks.filter(({ code }) => startsNode(code) && hasLogin(cod
   const login = /getSession|getToken/.exec(block.code)?.[0] ?? 'its login';
   testWithLogins(`${block.page}, "${block.section}", with ${login}: only members read a room`, async (t) => {
     const { given, credentialsOf } = await loginFor(t, block.code);
-    const node = await startRecipe(t, block.code, given);
+    const node = await startQuietly(t, block.code, given);
     const room = roomOfBob(block.code);
     await node.publish(room, TEXT);
     await expectPrivate(t, node.url, room, await credentialsOf('bob'), await credentialsOf('carol'));
@@ -191,44 +184,18 @@ function withToken(token: string): ClientOptions {
   return { getToken: async () => token };
 }
 
-/** Runs the recipe on a free port, without files and signal handlers. It must start without a warning. */
-async function startRecipe(t: ExecutionContext, code: string, given: object): Promise<Node> {
+/** The recipe must start without a warning. */
+async function startQuietly(t: ExecutionContext, code: string, given: object): Promise<Node> {
   // a node without a listener passes its warnings to the process, which also covers those before `createNode` resolves
   const warnings: string[] = [];
   const collect = ({ name, message }: Error): unknown => name === 'HalodWarning' && warnings.push(message);
   process.on('warning', collect);
-  let node: Node | undefined;
-  const start = async ({ data: _, ...options }: CreateNodeOptions): Promise<Node> => {
-    const server = options.server ?? (await listen(t, createServer()));
-    node = await createNode({ ...options, server, handleSignals: false });
-    t.teardown(() => node!.close({ drain: false }).finally(() => server.close()));
-    return node;
-  };
-  const names = {
-    createNode: start,
-    sharedNode: start,
-    createServer,
-    toRequest,
-    server: undefined,
-    channels: {},
-    console: { log: () => undefined },
-    process: { argv: ['node', 'server.ts', '0'], env: { SESSION_SECRET: SECRET, TOKEN_SECRET: SECRET } },
-    ...given,
-  };
-  // Nuxt's recipe exports a promise, and Nest's a factory
-  const result = code.includes('halodProvider') ? 'halodProvider.useFactory()' : /const (halod) =/.exec(code)?.[1];
-  await evaluate(code.replace('listen(3000)', "listen(0, '127.0.0.1')"), names, result);
-  await node!.publish('started', true);
+  const node = await startRecipe(t, code, given);
+  await node.publish('started', true);
   await setImmediate();
   process.off('warning', collect);
   t.deepEqual(warnings, []);
-  return node!.on('warning', () => undefined);
-}
-
-async function listen(t: ExecutionContext, server: Server): Promise<Server> {
-  t.teardown(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return server;
+  return node.on('warning', () => undefined);
 }
 
 /** Runs `halod start` with the files `secret` and `key` that the manual assumes, and with a message in the room. */

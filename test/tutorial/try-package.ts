@@ -3,7 +3,7 @@
  * in a browser. Only the ports and the source of the package are replaced.
  * With `SCREENSHOTS=1`, the tests also rewrite the tutorial's pictures.
  */
-import { readFile } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
@@ -11,6 +11,7 @@ import { io, type Socket } from 'socket.io-client';
 import { freePort } from '../../bench/harness/servers.js';
 import { ROOT } from '../architecture/sources.js';
 import { launch, newPage } from '../console/chromium.js';
+import { readPage } from '../docs/pages.js';
 import { pack } from '../package/packed.js';
 import { Walkthrough } from './walkthrough.js';
 
@@ -151,7 +152,7 @@ async function sectionOf(path: string, heading: string): Promise<string> {
 }
 
 async function sectionsOf(path: string): Promise<string[]> {
-  const text = await readFile(join(ROOT, path), 'utf8');
+  const text = await readPage(path);
   return text.replace(/\b(?:300|740)([012])\b/g, (_, index) => String(ports[Number(index)])).split(/^## /m);
 }
 

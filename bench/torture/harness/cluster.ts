@@ -98,7 +98,7 @@ export class TortureCluster {
     const allOptions = [
       ...machine.options,
       ...seeds,
-      ...(release === undefined ? ['--centrifugo'] : []),
+      '--centrifugo',
       ...options,
       ...extraOptions,
     ];

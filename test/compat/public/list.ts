@@ -6,6 +6,7 @@ import { ROOT } from '../../architecture/sources.js';
 export const LIST_PATH = join(ROOT, 'test/compat/public.txt');
 
 const PREFACE = `# All that is public. Every line has to stay true; \`npm run compat:public\` adds what is new.
+# Only a step in upgrade-steps.ts may remove a line that the last release had.
 #
 #   exists       the name can be used
 #   accepts X    a program may pass X
@@ -31,7 +32,11 @@ export function bound(subject: string, verb: 'is' | 'needs', items: Iterable<str
 }
 
 export async function readList(): Promise<string[]> {
-  return (await readFile(LIST_PATH, 'utf8')).split(/\r?\n/).filter((line) => line !== '' && !line.startsWith('#'));
+  return linesOf(await readFile(LIST_PATH, 'utf8'));
+}
+
+export function linesOf(list: string): string[] {
+  return list.split(/\r?\n/).filter((line) => line !== '' && !line.startsWith('#'));
 }
 
 /** The text of the list with the lines of `found` added. */

@@ -1,15 +1,14 @@
 /** Runs the worker's handler from docs/streams.md. The tests call it themselves, to skip the delays between attempts. */
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+
 import test, { type ExecutionContext } from 'ava';
 import { transform } from 'esbuild';
 import { createNode } from '../../../lib/index.js';
-import { ROOT } from '../../architecture/sources.js';
+import { readPage } from '../../docs/pages.js';
 
 async function setUp(t: ExecutionContext) {
   const node = await createNode({ port: 0 });
   t.teardown(() => node.close({ drain: false }));
-  const page = await readFile(join(ROOT, 'docs/streams.md'), 'utf8');
+  const page = await readPage('docs/streams.md');
   const { code } = await transform(/^node\.consume\(.*?(async .*?^\})\);/ms.exec(page)![1]!, { loader: 'ts' });
   const handlerOf = new Function('node', 'askModel', `return ${code}`);
   const run = (attempt: number, askModel: () => ReadableStream): Promise<void> =>

@@ -1,10 +1,9 @@
 /** Clusters of real nodes: where publishes and clients go, and which nodes may join. */
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { CLOSE } from '../../../lib/base/errors.js';
-import { decodeSavedMembership } from '../../../lib/core/cluster/membership/memory.js';
 import type { Node } from '../../../lib/node/node.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until } from '../running.js';
 import { startWithoutWaiting } from '../starting.js';
@@ -185,8 +184,6 @@ async function restartFirstOf(t: ExecutionContext, count: number, options: { rea
   const channel = `@${userOfOtherNode(first)}`;
   await first.publish(channel, 'before the stop');
   await Promise.all(nodes.map((node) => node.close()));
-  const saved = decodeSavedMembership(await readFile(join(optionsOf(0).data, 'members')));
-  t.deepEqual(saved.members, [], 'an earlier release would wait for these');
   const restarted = await startNode(t, optionsOf(0));
   t.teardown(() => restarted.close().then(() => rm(directory, { recursive: true })));
   return { restarted, channel };

@@ -228,7 +228,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     name: 'a dead worker keeps its job for the lease of the group',
     edit: {
       file: 'core/features/groups/group',
-      find: 'worker?.leaseMs || this.#settings.leaseMs',
+      find: 'worker.leaseMs || this.#settings.leaseMs',
       replace: 'this.#settings.leaseMs',
     },
     profile: 'progress',
