@@ -40,6 +40,6 @@ test('a node takes the label of its deployment from the host, unless it is given
     });
     t.teardown(() => node.kill('SIGKILL'));
     const { url } = JSON.parse(await node.line(() => true));
-    t.regex((await run(['status', '--node', url])).stdout, new RegExp(`\\d +${label}\\b`));
+    t.regex((await run(['status', '--node', url])).stdout, new RegExp(` alive .* ${label}$`, 'm'));
   }
 });

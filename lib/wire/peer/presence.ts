@@ -90,7 +90,7 @@ const MESSAGES = {
 
 /**
  * The sender owned the slot while it was cut off from the receiver. It has reported to the app that these subjects are present. This message is
- * sent after the fields of an empty `follow`, because older releases close the link at an unknown number, but ignore further fields.
+ * sent after the fields of an empty `follow`, which is where 1.0.0 expects it.
  */
 const APP_STATE = {
   'app-state': [FOLLOW, { slot: uint, channels: listOf(record({ channel, subjects, unconfirmed: subjects })) }],

@@ -13,7 +13,7 @@
  *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
  *             and disk format 4, nodes neither write nor read the last two numbers. A channel with many producers has
  *             several such parts, which differ only in their producers. Since wire version 5, `(log 8  s)*` may follow for
- *             the channel's past logs. Earlier releases ignore these bytes.
+ *             the channel's past logs.
  *
  * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
@@ -33,8 +33,7 @@
  * Since wire version 5, and optional in disk format 5:
  *
  *   shortfall head  slot  0  forgottenStamp  log 8  s  0  stamp
- *             The sender's copy of the slot is incomplete. Earlier releases read this part as a summary, which the two
- *             zeros leave without effect.
+ *             The sender's copy of the slot is incomplete.
  *
  * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */

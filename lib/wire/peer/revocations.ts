@@ -8,7 +8,7 @@ export const REVOCATIONS_FROM = 80;
 
 /**
  * As the `channel` of a `disconnect`, this limits it to the connections whose session has ended. No real channel has a
- * control character. Earlier releases store and pass on such an entry, but it has no effect there.
+ * control character.
  */
 export const IF_LOGGED_OUT = '\0';
 

@@ -1,6 +1,6 @@
 /**
- * A member's deployment is in the `version` of its record, as in `1.2.0+v42`. Earlier releases store and pass on such a
- * record like any other, whereas they would refuse a new field.
+ * A member's deployment is in the `version` of its record, as in `1.2.0+v42`. A field of its own would change
+ * the format of records, between nodes and on disk.
  */
 import type { MemberRecord } from '../../../wire/peer/membership.js';
 import { hashText, hex32 } from './hash.js';
