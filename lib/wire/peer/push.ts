@@ -10,12 +10,12 @@
  *             version 3, the deletion of a message
  *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*  removedStamp  clearedStamp
  *             Facts about entries that retention has removed: the channel's last such entry in each log, and for each producer
- *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
- *             and disk format 4, nodes neither write nor read the last two numbers. A channel with many producers has
- *             several such parts, which differ only in their producers. Since wire version 5, `(log 8  s)*` may follow for
+ *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before disk format 4,
+ *             the last two numbers are absent. A channel with many producers has
+ *             several such parts, which differ only in their producers. `(log 8  s)*` may follow for
  *             the channel's past logs.
  *
- * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
+ * Since disk format 4, four more parts share the kind `removed`, each with a flag of its own:
  *
  *   survivors head  (name  stamp)*
  *   summary   head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
@@ -30,7 +30,7 @@
  *   hold      head  text
  *             What a group has not acknowledged: the JSON of the array that nodes send each other (holds.ts).
  *
- * Since wire version 5, and optional in disk format 5:
+ * Optional since disk format 5:
  *
  *   shortfall head  slot  0  forgottenStamp  log 8  s  0  stamp
  *             The sender's copy of the slot is incomplete.
