@@ -69,6 +69,26 @@ def test_without_an_answer_history_raises_unreachable_with_its_cause(unused, dea
         assert isinstance(error.__cause__, kind) and str(error).endswith("(unreachable)")
 
 
+@pytest.mark.parametrize(
+    ("first", "refusal", "expected"),
+    [("timeout", "copies", "timeout"), ("internal", "forbidden", "unknown"), ("starting", "copies", "copies")],
+)
+def test_a_refusal_is_raised_only_if_no_attempt_may_be_stored(fake_node, connect, first, refusal, expected):
+    codes = iter([first])
+
+    def answer(_request):
+        code = next(codes, refusal)
+        return 503, json.dumps({"error": {"code": code, "message": code, "retry": code != "forbidden"}})
+
+    assert raised(connect(fake_node(answer)).publish, "a", 1, None, 3).code == expected
+
+
+def test_a_node_that_refuses_the_connection_has_stored_nothing(dead_url, fake_node, connect):
+    refusal = json.dumps({"error": {"code": "forbidden", "message": "no", "retry": False}})
+    assert raised(connect(dead_url, fake_node(lambda _: (403, refusal))).publish, "a", 1).code == "forbidden"
+    assert isinstance(raised(connect(dead_url).publish, "a", 1, None, 0).__cause__, URLError)
+
+
 def test_an_error_and_a_used_client_can_be_pickled(url):
     error = pickle.loads(pickle.dumps(HalodError("timeout", "late", retry=True)))
     assert (str(error), error.retry) == ("late (timeout)", True)

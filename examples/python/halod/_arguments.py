@@ -10,7 +10,7 @@ from ._errors import HalodError
 
 # The further keyword arguments of each call that a node understands.
 PUBLISH_FIELDS = {"ageMs", "as", "encoding", "end", "ifAbsent", "keep", "key", "publisher", "replaces", "seq", "while"}
-_COMMON_PARAMETERS = {"age", "client", "from", "relay", "token", "user"}
+_COMMON_PARAMETERS = {"age", "from", "relay", "token", "user"}
 HISTORY_PARAMETERS = {"after", "before", "last", "limit", *_COMMON_PARAMETERS}
 SUBSCRIBE_PARAMETERS = {"moves", "presence", *_COMMON_PARAMETERS}
 

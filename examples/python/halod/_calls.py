@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Literal, cast
 from urllib.parse import quote, urlencode
 
-from ._errors import BROKEN, HalodError, gap_error, is_timeout
+from ._errors import BROKEN, HalodError, gap_error, is_timeout, was_never_sent
 from ._nodes import HEDGE_S, SUSPECT_S, Nodes, body_of
 from ._reader import is_word, split_position
 from ._retries import Backoff, RetryLog
@@ -21,6 +21,9 @@ ANSWER_MAX_S = 20
 # A node ends a page of history within one message of 4 MiB, so a page below this size was not cut short.
 _LARGE_PAGE_BYTES = 3_000_000
 _HISTORY_DEFAULT, _HISTORY_MAX = 100, 1_000
+# These say that their own attempt has stored nothing, but the node has not looked for an earlier one (docs/client-rules.md).
+_TEMPORARY_REFUSALS = ("copies", "draining", "order", "overloaded", "starting", "too-many", "unavailable")
+_REFUSALS_OF_ONE_ATTEMPT = (*_TEMPORARY_REFUSALS, "forbidden", "unauthorized")
 
 
 async def publish_message(nodes: Nodes, fields: dict[str, Any], patience: float) -> Published:
@@ -29,28 +32,40 @@ async def publish_message(nodes: Nodes, fields: dict[str, Any], patience: float)
     backoff, log = Backoff(len(nodes.urls)), RetryLog("a publish", len(nodes.urls))
     # a single URL may be a load balancer with one silent node, which quick retries get past
     quick_retries = 2 if len(nodes.urls) == 1 and body.get("keep") is not False else 0
+    may_be_stored = False
     while True:
         url = nodes.urls[0]
         try:
             return cast(Published, await nodes.call("POST", f"{url}/v1/publish", timeout, body))
         except BROKEN as error:
             failure = HalodError("unreachable", str(error), retry=True)
+            failure.__cause__ = error
+            may_be_stored |= not was_never_sent(error)
             if quick_retries and is_timeout(error):
                 timeout, quick_retries = HEDGE_S, quick_retries - 1
             else:
                 timeout = min(2 * max(timeout, SUSPECT_S), ANSWER_MAX_S)
         except HalodError as error:
             failure = error
+            may_be_stored |= error.retry and error.code not in _TEMPORARY_REFUSALS
         if not failure.retry:
-            raise failure
+            raise _final_error(failure, may_be_stored)
         nodes.move_on(url)
         delay = backoff.after(failure)
         if time.monotonic() + delay > began + patience:
-            raise failure
+            raise _final_error(failure, may_be_stored)
         log.add(url, failure)
         await nodes.runtime.sleep(delay)
         # with its age, a retry does not bring back a message that was deleted meanwhile
         body["ageMs"] = round(1000 * (time.monotonic() - began))
+
+
+def _final_error(failure: HalodError, may_be_stored: bool) -> HalodError:
+    """A refusal tells the app that the message is not stored, which must then hold for all attempts."""
+    if not (may_be_stored and failure.code in _REFUSALS_OF_ONE_ATTEMPT):
+        return failure
+    text = f"an earlier attempt may be stored, but the last one failed: {failure}"
+    return HalodError("timeout" if failure.retry else "unknown", text, failure.retry)
 
 
 async def read_history(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import socket
+import ssl
 from http.client import HTTPException
 from typing import Any
 
@@ -42,3 +43,7 @@ def gap_error(channel: str, reason: str, position: str | None = None) -> HalodEr
 
 def is_timeout(error: Exception) -> bool:
     return isinstance(getattr(error, "reason", error), socket.timeout)
+
+
+def was_never_sent(error: Exception) -> bool:
+    return isinstance(getattr(error, "reason", error), (ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError))

@@ -80,7 +80,7 @@ def httpx_request(request: Request) -> httpx.Request:
 
 @contextmanager
 def urllib_errors() -> Iterator[None]:
-    """Turns the errors of httpx into those of the standard library, which `history` passes on to the app."""
+    """Turns the errors of httpx into those of the standard library, so that the client handles both alike."""
     try:
         yield
     except httpx.InvalidURL as error:
@@ -91,6 +91,9 @@ def urllib_errors() -> Iterator[None]:
         cause = next(iter(getattr(error.__cause__, "args", ())), None)
         if isinstance(error, httpx.TimeoutException):
             cause = socket.timeout("timed out")
+        elif isinstance(error, httpx.ConnectError) and type(cause) is OSError:
+            # anyio sums up the failed attempts to connect in a plain error
+            cause = ConnectionRefusedError(str(error))
         elif not isinstance(cause, OSError):
             cause = OSError(str(error) or "the connection broke")
         raise (cause if isinstance(error, (httpx.ReadError, httpx.ReadTimeout)) else URLError(cause)) from None
