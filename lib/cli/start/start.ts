@@ -29,7 +29,11 @@ const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 
 export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
   const sources = { flags, environment: process.env, configFile };
-  const resolved = await resolveOptions(sources);
+  const resolved = await resolveOptions(sources).catch((error: unknown) => {
+    // the channel to the primary process would keep a worker running
+    process.channel?.unref();
+    throw error;
+  });
   const { options, json } = resolved;
   const running = options.workers > 1 && cluster.isPrimary ? runWorkers(options, json) : runNode(resolved, sources);
   // reported here, because `json` may also come from the environment or the config file
