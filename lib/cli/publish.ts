@@ -120,14 +120,14 @@ async function* linesOfInput(): AsyncGenerator<string[]> {
     // not with `node:readline`, which in newer versions also ends a line at U+2028 within a JSON string
     for await (const chunk of process.stdin) {
       decoder ??= decoderFor(chunk);
-      const parts = decodeText(chunk, decoder, { stream: true }).split('\n');
+      const parts = decodeText(chunk, { decoder, stream: true, linesBefore: count }).split('\n');
       parts[0] = unfinished + parts[0];
       unfinished = parts.pop()!;
       const lines = parts.flatMap(linesIn);
       count += lines.length;
       yield lines;
     }
-    unfinished += decodeText(new Uint8Array(0), decoder);
+    unfinished += decodeText(new Uint8Array(0), { decoder, linesBefore: count });
     if (unfinished !== '') yield linesIn(unfinished);
   } catch (error) {
     throw new CommandError('bad-input', `standard input: ${(error as Error).message}; ${countOf(count, 'line')} sent`);

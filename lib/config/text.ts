@@ -13,8 +13,12 @@ export async function readTextFile(path: string): Promise<string> {
   try {
     const isPipe = (await stat(path)).isFIFO();
     const bytes = pipeContents.get(path) ?? (await readFile(path));
+    if (isPipe && bytes.length === 0) throw new Error('it is a pipe that is empty, or that another process has read');
     if (isPipe) pipeContents.set(path, bytes);
-    return decodeText(bytes).replace(/\r\n?/g, '\n');
+    // files that were joined with `cat` have a byte order mark at the start of each
+    return decodeText(bytes)
+      .replace(/\r\n?/g, '\n')
+      .replace(/^\ufeff+/gm, '');
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException;
     const namesFile = message.includes(`'${path}'`);
@@ -28,15 +32,24 @@ export function decoderFor(start: Uint8Array): TextDecoder {
   return new TextDecoder(getBOMEncoding(start) ?? 'utf-8', { fatal: true });
 }
 
-/** Pass a `decoder` and `stream` for one chunk of a longer text. @throws Error that names the cause */
-export function decodeText(bytes: Uint8Array, decoder = decoderFor(bytes), options = { stream: false }): string {
+/** For a chunk of a longer text, pass its `decoder` and the number of lines before it. @throws Error that names the line */
+export function decodeText(
+  bytes: Uint8Array,
+  { decoder = decoderFor(bytes), stream = false, linesBefore = 0 } = {},
+): string {
   try {
-    const text = decoder.decode(bytes, options);
+    const text = decoder.decode(bytes, { stream });
     if (!text.includes('\0')) return text;
   } catch {
-    // the decoder's own message gives no advice
+    // the decoder does not say where it has failed
   }
-  throw new Error('it is neither UTF-8 text, nor UTF-16 with a byte order mark; save it as UTF-8');
+  // a chunk may begin within a character
+  const [valid = ''] = new TextDecoder(decoder.encoding)
+    .decode(bytes)
+    .replace(/^\ufffd+/, '')
+    .split(/[\0\ufffd]/, 1);
+  const line = linesBefore + valid.split('\n').length;
+  throw new Error(`line ${line} is not text in UTF-8, or in UTF-16 with a byte order mark; save it as UTF-8`);
 }
 
 /** Like JSON.parse, whose errors may quote the text. @throws Error */

@@ -37,7 +37,7 @@ test('publish refuses input that is not text, and says how much it has sent', as
     const input = Buffer.from(encoding === 'latin1' ? 'Bern\nZürich\n' : 'Bern\nChur\n', encoding);
     const { code, stderr } = await run(['publish', 'a', '-', '--node', node.url], { input });
     t.is(code, 1);
-    t.regex(stderr, /neither UTF-8 text, nor UTF-16 with a byte order mark; save it as UTF-8; 0 lines sent/);
+    t.regex(stderr, new RegExp(`line ${encoding === 'latin1' ? 2 : 1} is not text in UTF-8.*; 0 lines sent`));
   }
   t.deepEqual((await node.history('a')).messages, []);
 });

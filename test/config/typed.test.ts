@@ -16,6 +16,7 @@ import { Authority } from '../node/process/tls/certificates.js';
 const ENCODINGS: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(text),
   (text) => Buffer.from(`\ufeff${text}`),
+  (text) => Buffer.from(`\ufeff\ufeff${text}`),
   (text) => Buffer.from(text.replaceAll('\n', '\r\n')),
   (text) => Buffer.from(text.replaceAll('\n', '\r')),
   (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
