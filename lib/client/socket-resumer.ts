@@ -174,7 +174,7 @@ export class SocketResumer {
       headers: options.headers,
       isNew: !this.#resumeKey,
       target: () =>
-        `${url}${path}?${this.#node ? `node=${this.#node}` : `client=${VERSION}&age=${clientAgeMs()}${user}`}`,
+        `${url}${path}?${this.#node ? `node=${this.#node}` : `halod=${VERSION}&age=${clientAgeMs()}${user}`}`,
       packet: (fields) => this.#packet(fields),
       onConnected: () => {
         if (this.#link === link) clearTimeout(this.#timer);

@@ -54,7 +54,7 @@ testWithHistory(`a node of ${TOO_OLD.version} cannot join, and both nodes give t
 
 test('a client that states an older release is refused over every transport', async (t) => {
   const node = await startNode(t);
-  const query = `client=${TOO_OLD.version}&channel=room`;
+  const query = `halod=${TOO_OLD.version}&channel=room`;
   const closed = await new TestSocket(t, `${node.url}/v1/ws?${query}`).waitForClose();
   t.true(closed.code === 4400 && closed.reason.includes(REASON), closed.reason);
   for (const path of ['/v1/subscribe', '/v1/poll']) {
@@ -69,7 +69,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     const node = await createNode({
       port: 0,
       authenticate: ({ url }) => {
-        stated.add(new URL(url!, 'http://node').searchParams.get('client'));
+        stated.add(new URL(url!, 'http://node').searchParams.get('halod'));
         return { user: 'ann' };
       },
     });

@@ -151,7 +151,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
 
   /** The URL of a request, with the parameters of all requests: user, token, relay, and the client's release and age. */
   urlFor(path: string, query: UrlQuery): string {
-    const search = new URLSearchParams({ client: VERSION, age: String(this.#context.clientAgeMs()) });
+    const search = new URLSearchParams({ halod: VERSION, age: String(this.#context.clientAgeMs()) });
     for (const [name, value] of query) if (value !== undefined) search.append(name, String(value));
     if (this.#token !== undefined) search.append('token', this.#token);
     else if (this.#user) search.append('user', this.#user);

@@ -15,7 +15,7 @@ const FRAME_CHARS_MAX = 300_000;
 export async function loadWebSocket(platform: Platform, options: HeaderOptions): Promise<OpenTransport> {
   const openSocket = await platform.loadSocket(options);
   return (url, events, { clientAgeMs, hasHadList, parseJson, user }) => {
-    const query = `client=${VERSION}&age=${clientAgeMs()}${hasHadList?.() ? '&subscriptions=-' : ''}`;
+    const query = `halod=${VERSION}&age=${clientAgeMs()}${hasHadList?.() ? '&subscriptions=-' : ''}`;
     const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?${query}`;
     return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL, user), events, parseJson);
   };

@@ -25,7 +25,7 @@ export function credentialsFrom(request: Pick<IncomingMessage, 'headers'>, query
     token: query.get('token') ?? '',
     user: query.get('user') ?? '',
     clientAgeMs,
-    release: query.get('client'),
+    release: query.get('halod'),
   };
 }
 

@@ -58,7 +58,7 @@ export interface CallSpec {
 }
 
 /** Every call under /v1/ accepts these too. */
-export const COMMON_QUERY: readonly QueryName[] = ['user', 'token', 'relay', 'age', 'client', 'from'];
+export const COMMON_QUERY: readonly QueryName[] = ['user', 'token', 'relay', 'age', 'halod', 'from'];
 
 const BINARY = { media: ['application/octet-stream'] } as const;
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };

@@ -34,7 +34,7 @@ export const QUERY = {
   node: described(TEXT, 'The id of the node that holds the socket'),
   relay: described(FLAG, 'Whether this node should serve the request instead of redirecting it'),
   age: described(COUNT, 'Milliseconds since the client first connected'),
-  client: described(TEXT, "The release of halod's client library. A node refuses one that is too old"),
+  halod: described(TEXT, "The release of halod's client library. A node refuses one that is too old"),
   from: described(TEXT, 'Proof that the redirecting node has checked the origin'),
 } as const satisfies Record<string, Schema> & Record<typeof ORIGIN_PROOF_PARAMETER, Schema>;
 
