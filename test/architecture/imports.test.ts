@@ -50,6 +50,9 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   // bundled into the console's script
   uplot: ['console'],
   debug: ['node'],
+  '@exodus/bytes': ['config', 'node'],
+  // only in base/nearest.ts, which pages do not load
+  leven: ['base'],
   react: ['react'],
   vue: ['vue'],
   svelte: ['svelte'],
