@@ -30,7 +30,7 @@ export function meantName(name: string, known: readonly string[]): string | unde
 }
 
 /** Whether the names are equal or, if `meant` is long enough, one typo apart. It is linear, because a request may have many names. */
-function isNear(typed: string, meant: string, lengthMin: number): boolean {
+export function isNear(typed: string, meant: string, lengthMin: number): boolean {
   if (meant.length < lengthMin || Math.abs(typed.length - meant.length) > 1) return typed === meant;
   let i = 0;
   while (i < typed.length && typed[i] === meant[i]) i++;

@@ -7,6 +7,8 @@ import { suggestion } from '../../lib/base/nearest.js';
 test('the intended name is suggested for a typo', (t) => {
   const names = ['start', 'cluster', 'publish', 'subscribe', 'status'];
   t.is(suggestion('strat', names), '; did you mean start?');
+  t.is(suggestion('stauts', names), '; did you mean status?');
+  t.is(suggestion('subskibe', names), '; did you mean subscribe?');
   t.is(suggestion('clutser', names), '; did you mean cluster?');
   t.is(suggestion('STATUS', names), '; did you mean status?');
 });

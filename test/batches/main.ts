@@ -48,7 +48,7 @@ function planRounds(): Lane[][] {
   if (paths.length > 0) return [[batched(singleLane(filesAt(paths)))]];
   if (suite === 'quick') return [[batched(singleLane(filesOf('quick')))]];
   if (suite !== 'long') return [longLanes(filesOf(suite!))];
-  const released = isInCheckout(LAST_RELEASE) ? [RELEASED_MANUAL] : [];
+  const released = isInCheckout(LAST_RELEASE, process.cwd()) ? [RELEASED_MANUAL] : [];
   return [mediumLanes(filesOf('medium')).map(batched), longLanes(filesOf('long')), released];
 }
 

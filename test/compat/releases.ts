@@ -33,8 +33,8 @@ const CACHE = join(ROOT, 'node_modules/.cache/halod-releases');
 const run = promisify(execFile);
 
 /** False in a shallow clone, or in a folder that is not a clone. */
-export function isInCheckout({ commit }: Release): boolean {
-  return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;
+export function isInCheckout({ commit }: Release, cwd = ROOT): boolean {
+  return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd }).status === 0;
 }
 
 /**

@@ -175,7 +175,8 @@ class Worker:
         with self._lock:
             self._changed.wait_for(lambda: not self._running, SUSPECT_S)
         # as a batch that no node knows, the gap reaches `on_gap` in the same thread as others
-        return {"messages": [], "gaps": [{"channel": None, "reason": "reset"}], "receipt": "reset.0", "lease": LEASE_S}
+        gaps = [{"channel": None, "reason": "reset"}]
+        return {"messages": [], "attempts": [], "gaps": gaps, "receipt": "reset.0", "lease": LEASE_S}
 
     def _add(self, lanes: list[Lane]) -> None:
         self._waiting.extend(lanes)

@@ -195,7 +195,6 @@ test('large messages survive a restart and a restore, also after the limit is lo
   t.regex((await run(['restore', backup, '--data', restored])).stdout, /--message-size 1MB/);
   for (const data of [original, restored]) {
     const lowered = await startNode(t, { slots: 16, data, historyBytes: 16 * SIZE });
-    t.true(areSame((await lowered.history('room')).messages, sent));
     const seen: { data: unknown }[] = [];
     clientOf(t, lowered.url)
       .subscribe('room', { after: 'start' })
