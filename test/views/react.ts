@@ -21,12 +21,9 @@ function pageOf({ login, options, calls, isHidden }: PageContent, onCommit = ():
   const children = calls.map((call, i) => h(Call, { key: call.hook + i, ...call }));
   const provider = h(hooks.HalodProvider, { key: login, ...options }, children);
   const mode = isHidden ? 'hidden' : 'visible';
-  return h(
-    StrictMode,
-    null,
-    React.Activity ? h(React.Activity, { mode } as never, provider) : h(Fragment, null, provider),
-    h(OnCommit, { run: onCommit }),
-  );
+  // inside the `Activity`, which React hydrates later than its parent
+  const content = h(Fragment, null, provider, h(OnCommit, { run: onCommit }));
+  return h(StrictMode, null, React.Activity ? h(React.Activity, { mode } as never, content) : content);
 }
 
 export const library: UiLibrary = {
