@@ -95,7 +95,7 @@ export class TortureCluster {
     const seeds = this.urls.filter((url) => url !== this.nodes.get(name)?.url).flatMap((url) => ['--seed', url]);
     const { options, isVerbose, onLog } = this.#settings;
     const machine = this.machineOf(name);
-    const allOptions = [...machine.options, ...seeds, '--centrifugo', ...options, ...extraOptions];
+    const allOptions = [...machine.options, ...seeds, ...options, ...extraOptions];
     const node = await TortureNode.start({ ...machine, place, options: allOptions, release, isVerbose, onLog });
     this.nodes.set(name, node);
     this.namesById.set(node.id, name);

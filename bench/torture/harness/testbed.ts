@@ -63,7 +63,7 @@ export class TortureTestbed {
 
   private constructor({ network, options = ENDLESS_HISTORY, onDisk }: TortureTestbedSettings) {
     this.network = network === 'loopback' ? new LoopbackNetwork() : bestNetwork();
-    this.#options = [...options];
+    this.#options = ['--centrifugo', ...options];
     const onLog = (node: string, line: string): void => {
       if (this.#log.writable) this.#log.write(`${node} ${line}\n`);
     };
