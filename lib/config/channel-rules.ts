@@ -1,6 +1,7 @@
 /** The option `channels`: other history limits, or no presence, for channels whose names match a pattern. */
 import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
+import { narrowestFirst } from '../wire/channel-settings.js';
 import { duration, flag, integer, KiB, MiB, type OptionKind, SECOND, YEAR } from './kinds.js';
 import { type ChannelPatterns, OptionError, type StandardSchema } from './options.js';
 import { readValue } from './values.js';
@@ -16,6 +17,7 @@ export interface ParsedChannelOptions {
   /** Milliseconds. */
   readonly keyAge?: number;
   readonly presence?: boolean;
+  readonly schema?: StandardSchema;
 }
 
 const KINDS: Readonly<Record<string, OptionKind>> = {
@@ -28,12 +30,12 @@ const KINDS: Readonly<Record<string, OptionKind>> = {
   presence: flag,
 };
 
-/** @throws OptionError */
+/** Returns the narrowest rule first, as `settingOf` needs it. @throws OptionError */
 export function readChannelPatterns(patterns: ChannelPatterns): ParsedChannelOptions[] {
   const entries = Object.entries(patterns);
   if (entries.length > LIMITS.channelRulesMax)
     throw new OptionError('channels', `channels: more than ${LIMITS.channelRulesMax} patterns`);
-  return entries.map(([pattern, options]) => {
+  const rules = entries.map(([pattern, options]): ParsedChannelOptions => {
     const where = `channels, ${JSON.stringify(pattern.slice(0, 50))}`;
     const invalid = (problem: string): OptionError => new OptionError('channels', `${where}: ${problem}`);
     if ('~standard' in Object(options)) throw invalid('a schema must be given as { schema: … }');
@@ -42,6 +44,7 @@ export function readChannelPatterns(patterns: ChannelPatterns): ParsedChannelOpt
     const parsed: Record<string, unknown> = {};
     for (const [name, value] of Object.entries(options)) {
       if (name === 'schema') {
+        parsed[name] = value;
         if (typeof (value as Partial<StandardSchema> | null)?.['~standard']?.validate === 'function') continue;
         throw invalid('schema must be a Standard Schema, such as one of zod or valibot');
       }
@@ -56,4 +59,5 @@ export function readChannelPatterns(patterns: ChannelPatterns): ParsedChannelOpt
     }
     return { pattern, ...parsed };
   });
+  return rules.sort(narrowestFirst);
 }

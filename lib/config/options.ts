@@ -63,7 +63,10 @@ export interface ChannelOptions {
   readonly presence?: boolean;
 }
 
-/** Options by channel pattern, in which `*` matches any characters. A channel uses the first pattern that matches it. */
+/**
+ * Options by channel pattern, in which `*` matches any characters. Each setting of a channel comes from the narrowest
+ * matching pattern that has it.
+ */
 export type ChannelPatterns = Readonly<Record<string, ChannelOptions>>;
 
 /** All options of a node. `createNode` takes any subset; defaults fill in the rest. */
@@ -101,7 +104,7 @@ export interface NodeOptions {
   readonly historyBytes: number;
   /** How long a channel keeps a message. */
   readonly historyAgeMs: number;
-  /** Retention, presence and schemas by channel pattern. A channel uses the first pattern that matches it. */
+  /** Retention, presence and schemas by channel pattern. Each setting comes from the narrowest pattern that has it. */
   readonly channels: ChannelPatterns;
   /** Maximum bytes of history that this node keeps for all channels, copies included. The default is lower on a small machine. */
   readonly historyMemory: number;

@@ -23,10 +23,10 @@ export function storageOptionsOf(options: StorageOptions): StorageOptions {
   return { ...picked, channels: writeChannelPatterns(readChannelPatterns(options.channels)) };
 }
 
-/** The reverse of `readChannelPatterns`. */
+/** The reverse of `readChannelPatterns`, but without schemas. */
 export function writeChannelPatterns(rules: readonly ParsedChannelOptions[]): ChannelPatterns {
   return Object.fromEntries(
-    rules.map(({ pattern, historyBytes, historyAge, keyAge, ...others }) => [
+    rules.map(({ pattern, historyBytes, historyAge, keyAge, schema: _, ...others }) => [
       pattern,
       {
         ...others,

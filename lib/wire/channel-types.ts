@@ -97,7 +97,10 @@ type DataOf<Name extends string, S extends Side> = string extends Name
 /** `chat:*` reads the channels of its own rule, and those of a narrower rule such as `chat:admin:*`. */
 type DataOfMatch<Match extends string> =
   | DataOf<Match, 'output'>
-  | DataOfRule<Rules[Extract<HeadOf<Match> extends '*' ? Pattern : WithHead<HeadOf<Match>>, NamesOf<Match>>], 'output'>;
+  | DataOfRule<
+      Rules[Extract<HeadOf<Match> extends '*' ? PatternWithSchema : WithHead<HeadOf<Match>>, NamesOf<Match>>],
+      'output'
+    >;
 
 /** `chat:*` becomes `chat:${string}`. */
 type NamesOf<P extends string> = P extends `${infer Start}*${infer Rest}` ? `${Start}${string}${NamesOf<Rest>}` : P;
@@ -105,8 +108,11 @@ type NamesOf<P extends string> = P extends `${infer Start}*${infer Rest}` ? `${S
 /** `chat` for `chat:*` and for `chat:1`. It is `*` if there is no colon, or a star comes before it. */
 type HeadOf<Name> = Name extends `${infer Head}:${string}` ? (Head extends `${string}*${string}` ? '*' : Head) : '*';
 
+/** A rule without a schema leaves that of a wider rule in force. */
+type PatternWithSchema = { [P in Pattern]: Rules[P] extends { readonly schema: unknown } ? P : never }[Pattern];
+
 /** An index, so that the compiler need not compare each name with each pattern. */
-type PatternsByHead = { [P in Pattern as HeadOf<P>]: P };
+type PatternsByHead = { [P in PatternWithSchema as HeadOf<P>]: P };
 type WithHead<Head extends string> = PatternsByHead extends Record<Head, infer P extends Pattern> ? P : never;
 
 type Matching<Name, P extends Pattern = WithHead<HeadOf<Name>> | WithHead<'*'>> = P extends unknown
@@ -116,8 +122,8 @@ type Matching<Name, P extends Pattern = WithHead<HeadOf<Name>> | WithHead<'*'>> 
   : never;
 
 /**
- * A node uses the first pattern that matches, but the keys of a type have no order, so this picks the narrowest. The
- * two agree if narrow patterns come first (`chat:admin:*` before `chat:*`), and a node warns if they do not.
+ * Picks the narrowest pattern, as a node does: `chat:admin:*` rather than `chat:*`. Patterns that overlap only partly
+ * all remain, so their union includes the node's choice.
  */
 type Narrowest<All extends Pattern, P extends Pattern = All> = P extends unknown
   ? [Extract<Exclude<All, P>, NamesOf<P>>] extends [never]

@@ -6,7 +6,7 @@ import { CrowdedCluster, MEMORY, type MessageFields } from './crowded-cluster.js
 import { lowered, type Served, type StoreRow, servedBy, times } from './row.js';
 
 const LONG = 'x'.repeat(10_000);
-const KEEPS_NOTHING = { pattern: 'brief*', history: { messages: 0, bytes: 1e6, ageMs: 1e6 }, hasPresence: true };
+const KEEPS_NOTHING = { pattern: 'brief*', messages: 0, bytes: 1e6, ageMs: 1e6 };
 
 /** Each of the three has a message, and bob's and the app's are the oldest. Eve counts as served if nothing of hers was evicted. */
 function afterFlood(flood: (cluster: CrowdedCluster) => void, options: Partial<ChannelsOptions> = {}): Served {

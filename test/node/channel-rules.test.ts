@@ -16,7 +16,7 @@ async function publishAndRead(node: Node, channel: string, count: number, text =
   return body.messages.map(({ data }: { data: unknown }) => data);
 }
 
-test('a channel follows the first rule that matches its name, or else the settings of the node', async (t) => {
+test('a channel follows the narrowest rule that matches its name, or else the settings of the node', async (t) => {
   const channels = { 'typing:*': { history: 0 }, 'value:*': { history: 1 }, '*:long': { history: 8 } };
   const [node, other] = await startCluster(t, 2, { history: 4, channels });
   const reader = await new TestSocket(t, `${node!.url}/v1/ws?channel=typing:1&relay=1`).opened();
@@ -27,6 +27,22 @@ test('a channel follows the first rule that matches its name, or else the settin
   t.deepEqual(await publishAndRead(other!, 'value:long', 5), [4]);
   t.deepEqual(await publishAndRead(node!, 'room:long', 9), range(9).slice(1), 'the last 8');
   t.deepEqual(await publishAndRead(node!, 'room', 9), range(9).slice(5), 'the last 4');
+});
+
+test('a rule does not switch off the settings of another, in either order', async (t) => {
+  const rules = Object.entries({
+    'room:*': { history: 2, keys: 1, presence: false },
+    'room:help:*': { history: 3 },
+    'room:old:*': { historyAge: '1d' },
+  });
+  for (const ordered of [rules, rules.toReversed()]) {
+    const node = await startNode(t, { channels: Object.fromEntries(ordered) });
+    t.deepEqual(await publishAndRead(node, 'room:help:1', 5), [2, 3, 4]);
+    t.deepEqual(await publishAndRead(node, 'room:old:1', 5), [3, 4]);
+    t.is((await call(node, '/v1/presence/room:help:1?user=bob')).status, 403);
+    await node.publish('room:help:1', 1, { key: 'first' });
+    await t.throwsAsync(node.publish('room:help:1', 2, { key: 'second' }), { code: 'keys-full' });
+  }
 });
 
 test('clients cannot list the readers of a channel whose rule hides them', async (t) => {

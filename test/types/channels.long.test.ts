@@ -57,7 +57,8 @@ const PUBLISHING = ['node', 'client', 'app', 'useClient()'].map(
   ${sender}.publish('chat:1', null, { key: id });
   ${sender}.publish('chat:1', null, { end: true });
   ${sender}.publish('chat:1', 'why', { end: 'error' });
-  ${sender}.publish('chat:free', 1);
+  ✗ ${sender}.publish('chat:free', 1);
+  ${sender}.publish('chat:free', { text: 'a' });
   ${sender}.publish('other', 1);`,
 );
 

@@ -12,7 +12,6 @@ imagePullSecrets: []
 existingSecret: ''
 
 # Options of `halod start`, by name, such as {history: 5000, origin: 'https://chat.example.com'}.
-# Under `channels`, a narrower pattern wins over a wider one. To choose the order yourself, give the rules as one JSON string.
 # Set {token-require-channels: true, anonymous: false}, or a token without channels opens all of them. These are not the defaults,
 # because an upgrade would then lock out the clients of an existing cluster.
 options: {}

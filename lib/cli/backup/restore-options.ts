@@ -13,6 +13,7 @@ import {
 import { formatBytes } from '../../config/values.js';
 import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from '../../core/log/storage/dead-letter-limits.js';
 import type { BackupContent } from '../../node/disk/backup-content.js';
+import { settingOf } from '../../wire/channel-settings.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
 
@@ -95,17 +96,20 @@ function raiseRetention(
   const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
   const raised = new Set<Limit | 'above-maximum'>();
   for (const [name, { messages, bytes, oldestAt, removedUpTo }] of content.channels) {
-    const rule = rules.find(({ pattern }) => matches(pattern, name));
+    const keepsNothing = settingOf(rules, name, 'history') === 0;
     const hasFixedRetention = name.startsWith(SOURCE_PREFIX);
-    if (oldestAt === null || rule?.history === 0 || hasFixedRetention || content.isKeptForGroup(name)) continue;
-    const builtIn = hasDeadLetterLimits(name, rule?.pattern) ? DEAD_LETTER_LIMITS : { messages: 0, bytes: 0, ageMs: 0 };
+    if (oldestAt === null || keepsNothing || hasFixedRetention || content.isKeptForGroup(name)) continue;
+    const builtIn = hasDeadLetterLimits(name, settingOf(rules, name, 'pattern'))
+      ? DEAD_LETTER_LIMITS
+      : { messages: 0, bytes: 0, ageMs: 0 };
     const keptAnyway = { history: builtIn.messages, historyBytes: builtIn.bytes, historyAge: builtIn.ageMs };
     /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
+      const rule = rules.find((each) => each[limit] !== undefined && matches(each.pattern, name));
       if (needed <= Math.max(rule?.[limit] ?? options[key], keptAnyway[limit])) return;
       raised.add(needed > maxOf(key) ? 'above-maximum' : limit);
-      if (rule?.[limit] === undefined) options[key] = Math.min(wanted, maxOf(key));
+      if (rule === undefined) options[key] = Math.min(wanted, maxOf(key));
       else rule[limit] = Math.min(wanted, maxOf(key));
     };
     const age = now - oldestAt;

@@ -32,7 +32,7 @@ export async function reload(node: Reloadable, running: NodeOptions, ports: Relo
 }
 
 function replaceSecrets(node: Reloadable, running: NodeOptions, fresh: NodeOptions, ports: ReloadPorts): string[] {
-  // rules are compared as a parsed list, because their order matters and their spelling does not
+  // rules are compared as a parsed list, because neither their order nor their spelling matters
   const [before, after] = [running, fresh].map((each) => ({ ...each, channels: readChannelPatterns(each.channels) }));
   const changed = OPTIONS.filter(({ key }) => !isDeepStrictEqual(before![key], after![key]));
   const secrets = changed.filter(({ kind }) => kind.type === 'secrets');

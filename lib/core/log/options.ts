@@ -3,7 +3,7 @@
  * messages, which is measured in the cluster's time (../cluster/clock.ts).
  */
 import { TIMEOUTS } from '../../base/timeouts.js';
-import { matches } from '../../wire/wildcards.js';
+import { settingOf } from '../../wire/channel-settings.js';
 
 export interface HistoryLimits {
   readonly messages: number;
@@ -12,15 +12,20 @@ export interface HistoryLimits {
 }
 
 /** Settings of all channels whose name matches the pattern. */
-export interface ChannelRule {
+export interface ChannelRule extends Partial<HistoryLimits> {
   readonly pattern: string;
-  readonly history: HistoryLimits;
   /** Clients may ask who reads the channel. */
-  readonly hasPresence: boolean;
+  readonly hasPresence?: boolean;
+}
+
+export interface KeyRule {
+  readonly pattern: string;
+  readonly keys?: number;
+  /** Null: keys do not expire, whatever a wider rule says. */
+  readonly keyAge?: number | null;
 }
 
 export interface KeyLimits {
-  readonly pattern: string;
   /** How many keys may have a value. */
   readonly keys: number;
   /** A key is removed this many ms after it was last set. By default it stays. */
@@ -36,10 +41,10 @@ export interface ChannelsOptions {
   /** Whether to accept publishes while fewer than `acks` nodes are live. auto: only in clusters of at most two members. */
   readonly whenShort: 'accept' | 'refuse' | 'auto';
   readonly history: HistoryLimits;
-  /** The first rule whose pattern matches a channel applies to it. Other channels use `history`. */
+  /** Each setting comes from the first matching rule that has it. Limits that no rule sets come from `history`. */
   readonly rules: readonly ChannelRule[];
-  /** The first limit whose pattern matches a channel applies. Only the owner checks limits, so they may differ between nodes. */
-  readonly keyLimits: readonly KeyLimits[];
+  /** These combine like `rules`, and the last is for all channels. Only the owner checks them, so they may differ between nodes. */
+  readonly keyLimits: readonly KeyRule[];
   /**
    * While a node that has failed may return, a removed key is remembered for up to this long. Otherwise that node could
    * bring the key's old value back.
@@ -121,11 +126,36 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   emptyChannelTtlMs: 24 * 3_600_000,
 };
 
-export function ruleOf({ rules, history }: ChannelsOptions, channel: string): ChannelRule {
-  return rules.find(({ pattern }) => matches(pattern, channel)) ?? { pattern: '*', history, hasPresence: true };
+/** Returns the object `history` itself if no rule sets a limit for the channel. */
+export function historyLimitsOf({ rules, history }: ChannelsOptions, channel: string): HistoryLimits {
+  const messages = settingOf(rules, channel, 'messages');
+  const bytes = settingOf(rules, channel, 'bytes');
+  const ageMs = settingOf(rules, channel, 'ageMs');
+  if (messages === undefined && bytes === undefined && ageMs === undefined) return history;
+  return {
+    messages: messages ?? history.messages,
+    bytes: bytes ?? defaultBytesFor(messages ?? history.messages, history),
+    ageMs: ageMs ?? history.ageMs,
+  };
+}
+
+/** If a channel keeps more messages than the default, and no rule limits its bytes, that limit grows in proportion. */
+export function defaultBytesFor(messages: number, defaults: HistoryLimits): number {
+  if (messages <= defaults.messages) return defaults.bytes;
+  return Math.ceil((defaults.bytes / defaults.messages) * messages);
+}
+
+export function keyLimitsOf({ keyLimits }: Pick<ChannelsOptions, 'keyLimits'>, channel: string): KeyLimits {
+  const keys = settingOf(keyLimits, channel, 'keys')!;
+  const keyAge = settingOf(keyLimits, channel, 'keyAge');
+  return typeof keyAge === 'number' ? { keys, keyAge } : { keys };
+}
+
+export function hasPresence({ rules }: ChannelsOptions, channel: string): boolean {
+  return settingOf(rules, channel, 'hasPresence') ?? true;
 }
 
 /** How long any channel keeps a message, at most. */
 export function longestAgeMs({ history, rules }: ChannelsOptions): number {
-  return Math.max(history.ageMs, ...rules.map((rule) => rule.history.ageMs));
+  return Math.max(history.ageMs, ...rules.map((rule) => rule.ageMs ?? 0));
 }

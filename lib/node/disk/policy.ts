@@ -1,8 +1,9 @@
 /** Converts between the options for retention and the policy that nodes exchange. */
 import { createHash } from 'node:crypto';
-import { readChannelPatterns } from '../../config/channel-rules.js';
+import { type ParsedChannelOptions, readChannelPatterns } from '../../config/channel-rules.js';
 import type { ChannelOptions, NodeOptions } from '../../config/options.js';
-import type { ChannelRule } from '../../core/log/options.js';
+import { type ChannelRule, defaultBytesFor, type HistoryLimits } from '../../core/log/options.js';
+import { overlaps, settingOf } from '../../wire/channel-settings.js';
 import type { RetentionPolicy, RetentionRule } from '../../wire/peer/announcement.js';
 import { matches } from '../../wire/wildcards.js';
 
@@ -11,32 +12,68 @@ export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'h
 type Rules = readonly RetentionRule[];
 
 export const LIMIT_FLAGS = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
-/** The highest value that `historyBytes` accepts. The limit that `channelRules` derives for a rule may be higher. */
+/** The highest value that `historyBytes` accepts. The limit that `defaultBytesFor` derives for a rule may be higher. */
 const HISTORY_BYTES_MAX = 2 ** 30;
 
-/** If a rule keeps more messages than `history` but does not set `historyBytes`, its limit in bytes grows in proportion. */
-export function channelRules({ channels, history, historyBytes, historyAgeMs }: RetentionOptions): ChannelRule[] {
-  return readChannelPatterns(channels).map((rule) => {
-    const messages = rule.history ?? history;
-    const bytes = rule.historyBytes ?? Math.max(historyBytes, Math.ceil((historyBytes / history) * messages));
-    const limits = { messages, bytes, ageMs: rule.historyAge ?? historyAgeMs };
-    return { pattern: rule.pattern, history: limits, hasPresence: rule.presence ?? true };
-  });
+export function channelRules({ channels }: RetentionOptions): ChannelRule[] {
+  return readChannelPatterns(channels).map(({ pattern, history, historyBytes, historyAge, presence }) => ({
+    pattern,
+    ...(history !== undefined && { messages: history }),
+    ...(historyBytes !== undefined && { bytes: historyBytes }),
+    ...(historyAge !== undefined && { ageMs: historyAge }),
+    ...(presence !== undefined && { hasPresence: presence }),
+  }));
 }
 
-/** The digest must stay as it is, because other nodes and `retention.json` have it too. */
+/**
+ * Each rule of a policy has all limits, including those that it takes from wider rules. Where these differ among its
+ * channels, it has the longest, because a policy only tells other nodes how much they must keep at least.
+ *
+ * The digest must stay as it is, because other nodes and `retention.json` have it too.
+ */
 export function policyOf(options: RetentionOptions): RetentionPolicy & { readonly rules: Rules } {
   const { history, historyBytes, historyAgeMs, channels } = options;
-  const rules = channelRules(options);
-  const limits = JSON.stringify([history, historyBytes, historyAgeMs, rules]);
-  const keyAges = readChannelPatterns(channels).map(({ keyAge }) => keyAge ?? null);
+  const defaults: HistoryLimits = { messages: history, bytes: historyBytes, ageMs: historyAgeMs };
+  const given = readChannelPatterns(channels);
+  let isExact = true;
+  const completed = given.map(({ pattern }, i) => {
+    const candidates = given.slice(i);
+    const longest = (name: 'history' | 'historyBytes' | 'historyAge' | 'keyAge', otherwise: number): number => {
+      const values = valuesWithin(pattern, candidates, name).map((value) => value ?? otherwise);
+      isExact &&= new Set(values).size === 1;
+      return Math.max(...values);
+    };
+    const messages = longest('history', history);
+    const bytes = longest('historyBytes', defaultBytesFor(messages, defaults));
+    const limits = { messages, bytes, ageMs: longest('historyAge', historyAgeMs) };
+    const keyAgeMs = longest('keyAge', Number.POSITIVE_INFINITY);
+    return { pattern, limits, keyAgeMs: Number.isFinite(keyAgeMs) ? keyAgeMs : null };
+  });
+  const digested = completed.map(({ pattern, limits }) => ({
+    pattern,
+    history: limits,
+    hasPresence: settingOf(given, pattern, 'presence') ?? true,
+  }));
+  // different options can have the same longest limits
+  const details = isExact ? [] : [channelRules(options)];
+  const text = JSON.stringify([history, historyBytes, historyAgeMs, digested, ...details]);
   return {
-    digest: createHash('sha256').update(limits).digest('base64url'),
+    digest: createHash('sha256').update(text).digest('base64url'),
     rules: [
-      ...rules.map((rule, i) => ({ pattern: rule.pattern, ...rule.history, keyAgeMs: keyAges[i]! })),
-      { pattern: '*', messages: history, bytes: historyBytes, ageMs: historyAgeMs, keyAgeMs: null },
+      ...completed.map(({ pattern, limits, keyAgeMs }) => ({ pattern, ...limits, keyAgeMs })),
+      { pattern: '*', ...defaults, keyAgeMs: null },
     ],
   };
+}
+
+/** The values that a setting may have in the channels of the pattern. Undefined stands for the node's default. */
+function valuesWithin<Name extends keyof ParsedChannelOptions>(
+  pattern: string,
+  rules: readonly ParsedChannelOptions[],
+  name: Name,
+): (ParsedChannelOptions[Name] | undefined)[] {
+  const setting = rules.filter((rule) => rule[name] !== undefined);
+  return [...rulesFor(pattern, setting).map((rule) => rule[name]), settingOf(setting, pattern, name)];
 }
 
 /** The flags in which two policies differ. There are none if the rules of either are unknown. */
@@ -55,11 +92,12 @@ export function longestOptions(own: RetentionOptions, others: readonly Rules[]):
   const { history, historyBytes, historyAgeMs, channels } = own;
   if (others.length === 0) return { history, historyBytes, historyAgeMs, channels };
   const all = [policyOf(own).rules, ...others];
+  const ownRules = readChannelPatterns(channels);
   const merged = new Map<string, ChannelOptions>();
   for (const { pattern } of all.flatMap((rules) => rules.slice(0, -1))) {
     const applying = all.flatMap((rules) => rulesFor(pattern, rules));
     const { keyAgeMs, ...limits } = longestOf(applying);
-    const ownRule = readChannelPatterns(channels).find((candidate) => matches(candidate.pattern, pattern));
+    const ownRule = ownRules.find((rule) => rule.pattern === pattern);
     merged.set(pattern, {
       ...limits,
       ...(keyAgeMs < Number.POSITIVE_INFINITY && { keyAge: `${keyAgeMs}ms` }),
@@ -83,11 +121,7 @@ function longestOf(rules: Rules): Omit<RetentionOptions, 'channels'> & { readonl
 }
 
 /** The rules that may apply to a channel of the pattern. Those after the first rule that covers all of it never do. */
-function rulesFor(pattern: string, rules: Rules): Rules {
+function rulesFor<R extends { readonly pattern: string }>(pattern: string, rules: readonly R[]): R[] {
   const covering = rules.findIndex((rule) => matches(rule.pattern, pattern));
-  const [prefix] = pattern.split('*') as [string];
-  return rules.slice(0, covering + 1).filter((rule) => {
-    const [rulePrefix] = rule.pattern.split('*') as [string];
-    return prefix.startsWith(rulePrefix) || rulePrefix.startsWith(prefix);
-  });
+  return (covering < 0 ? rules : rules.slice(0, covering + 1)).filter((rule) => overlaps(rule.pattern, pattern));
 }

@@ -29,9 +29,12 @@ const CLIENTS_SHARE = 0.8;
  */
 const SOURCE_CHANNELS_RULE = {
   pattern: `${SOURCE_PREFIX}*`,
-  history: { messages: 1, bytes: LIMITS.checkpointBytesMax, ageMs: 60_000 },
+  messages: 1,
+  bytes: LIMITS.checkpointBytesMax,
+  ageMs: 60_000,
   hasPresence: false,
   keys: LIMITS.keysMax,
+  keyAge: null,
 };
 
 /** `sharesPort`: other processes may listen at `url` too. */
@@ -84,7 +87,7 @@ export function coreOptions(
 }
 
 function keyLimits({ channels, keys }: NodeOptions): ChannelsOptions['keyLimits'] {
-  return [...readChannelPatterns(channels), { pattern: '*' }].map((rule) => ({ keys, ...rule }));
+  return [...readChannelPatterns(channels), { pattern: '*', keys }];
 }
 
 function scalingOf({ preset, targetClients, targetCpu, targetTraffic, historyMemory }: NodeOptions): ScalingOptions {

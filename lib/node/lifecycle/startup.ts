@@ -9,7 +9,6 @@ import { createLog, type Log } from '../process/log.js';
 import { platformWarnings } from '../process/platform-warnings.js';
 import type { Sources } from '../services/sources/sources.js';
 import { linkSecrets } from './core-options.js';
-import { hiddenRules } from './hidden-rules.js';
 import { type AllContexts, createContext, type NodeParts } from './parts.js';
 import { waitForPredecessor } from './predecessor.js';
 
@@ -87,7 +86,7 @@ export class Startup {
       return this.#disk;
     });
     await accessControl.start();
-    for (const text of [...(starter.accessWarnings ?? []), ...hiddenRules(options.channels)]) warnings.warn(text);
+    for (const text of starter.accessWarnings ?? []) warnings.warn(text);
     for (const text of platformWarnings()) warnings.warn(text);
     const context = createContext(this.#parts, identity, url);
     const sources = options.sources.length > 0 ? await this.#loadSources(context) : null;

@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
 import { createNode } from '../../../lib/index.js';
-import { hiddenRules } from '../../../lib/node/lifecycle/hidden-rules.js';
 import { startNode } from '../running.js';
 
 function nextLogLine(t: ExecutionContext): Promise<string> {
@@ -31,25 +30,9 @@ test('editing an edit fails with the id of the original message', async (t) => {
   });
 });
 
-test('only a rule that an earlier one hides completely gets a warning', (t) => {
-  const rule = { history: 1 };
-  t.deepEqual(hiddenRules({ 'a:b*': rule, 'a:*': rule, '*b': rule, '*': rule }), []);
-  t.deepEqual(hiddenRules({ 'a:*': rule, 'a:b*': rule }), [
-    '--channels: the rule for a:b* never applies, because a:* comes first; put it before that',
-  ]);
-});
-
-test('a schema that is hidden, or given in place of a rule, is reported', async (t) => {
+test('a schema that is given in place of a rule is reported', async (t) => {
   const schema = { '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => ({ value }) } } as const;
-  t.regex(hiddenRules({ '*': { history: 1 }, 'a:*': { schema } }).join(), /a:\* never applies/);
   await t.throwsAsync(createNode({ port: 0, channels: { a: schema } } as object), { message: /as \{ schema: / });
-});
-
-test.serial('a node gives that warning when it starts', async (t) => {
-  const warning = once(process, 'warning');
-  const node = await createNode({ port: 0, channels: { '*': { history: 5 }, 'a:*': { keyAge: '1s' } } });
-  t.teardown(() => node.close({ drain: false }));
-  t.regex((await warning)[0].message, /the rule for a:\* never applies/);
 });
 
 test.serial('a misplaced keyAge gets a hint about where it belongs', async (t) => {

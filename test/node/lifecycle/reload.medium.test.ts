@@ -144,7 +144,7 @@ test('a reload reads the file of the key set at once, and keeps the keys if it i
   t.deepEqual([await accepts(first), await accepts(second)], [false, true]);
 });
 
-test('a reload asks for a restart if the channel rules change their order, but not their spelling', async (t) => {
+test('a reload asks for a restart if the channel rules change, but not for their order or spelling', async (t) => {
   const { node, parts } = await startReloadable(t, { channels: { 'a:*': { historyAge: '1h' }, '*': { history: 5 } } });
   const warnings: string[] = [];
   const reloadWith = (given: GivenOptions) =>
@@ -152,8 +152,8 @@ test('a reload asks for a restart if the channel rules change their order, but n
       readOptions: async () => completeOptions({ port: 0, ...given }),
       warn: (text) => warnings.push(text),
     });
-  await reloadWith({ channels: { 'a:*': { historyAge: '60m' }, '*': { history: 5 } } });
+  await reloadWith({ channels: { '*': { history: 5 }, 'a:*': { historyAge: '60m' } } });
   t.is(warnings.length, 0);
-  await reloadWith({ channels: { '*': { history: 5 }, 'a:*': { historyAge: '1h' } } });
+  await reloadWith({ channels: { '*': { history: 6 }, 'a:*': { historyAge: '1h' } } });
   t.regex(warnings.join(), /does not change --channels/);
 });

@@ -103,7 +103,7 @@ function withKeys(seed: number): DeliveryScenario {
   const base = makeDeliveryScenario(seed, profiles[seed % profiles.length]!);
   const rules = STATE_CHANNELS.map((pattern) => {
     const history = { messages: Number(pattern.slice(KEYED_PREFIX.length)), bytes: 1 << 24, ageMs: 3_600_000 };
-    return { pattern, history, hasPresence: true };
+    return { pattern, ...history };
   });
   const reads = [...STATE_CHANNELS, EDITED_CHANNEL];
   const plan = { reads, writes: reads, last: 1_000, usesKeys: true };

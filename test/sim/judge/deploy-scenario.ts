@@ -17,7 +17,7 @@ export function makeDeployScenario(seed: number): JudgeScenario {
   const nodes = random.pick([1, 2, 3, 3, 4]);
   const timing = random.pick(['local', 'lan'] as const);
   const channels = [0, 1, 2, 3, 4].map((i) => `room${i}:${random.below(100)}`);
-  const rules = channels.map((pattern) => ({ pattern, history: CHANNELS_DEFAULTS.history, hasPresence: true }));
+  const rules = channels.map((pattern) => ({ pattern, ...CHANNELS_DEFAULTS.history }));
   const steps: Step[] = USERS.flatMap((user) =>
     channels.map((channel) => ({ at: USERS_START_MS, kind: 'join', user, channel, after: 'now' }) as const),
   );

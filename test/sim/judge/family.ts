@@ -18,7 +18,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
     [
       `${nodes} nodes (${timing}), copies ${options.copies}, acks ${options.acks}`,
       ...channels.map((name, i) => {
-        const { messages, bytes } = options.rules[i]!.history;
+        const { messages, bytes } = options.rules[i]!;
         return `${name} keeps ${messages} messages, ${bytes} bytes`;
       }),
       ...(relay ? ['relay'] : []),

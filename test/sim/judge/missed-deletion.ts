@@ -23,7 +23,7 @@ export const MISSED_DELETION: JudgeScenario = {
   options: {
     ...CHANNELS_DEFAULTS,
     slots: 16,
-    rules: CHANNELS.map((pattern) => ({ pattern, history: HISTORY, hasPresence: true })),
+    rules: CHANNELS.map((pattern) => ({ pattern, ...HISTORY })),
     emptyChannelTtlMs: 20_000,
     publisherTtlMs: 6_000,
     idTtlMs: 6_000,

@@ -19,7 +19,7 @@ export const MISSED_EDIT: readonly JudgeScenario[] = Array.from({ length: NODES 
     profile: 'missed-edit',
     nodes: NODES,
     timing: 'local',
-    options: { ...CHANNELS_DEFAULTS, slots: 16, rules: [{ pattern: CHANNEL, history: HISTORY, hasPresence: true }] },
+    options: { ...CHANNELS_DEFAULTS, slots: 16, rules: [{ pattern: CHANNEL, ...HISTORY }] },
     channels: [CHANNEL],
     relay: false,
     hasMany: false,

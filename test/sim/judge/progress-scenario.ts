@@ -38,8 +38,8 @@ export function makeProgressScenario(seed: number): JudgeScenario {
   const lengths = [USUAL.messages, USUAL.messages, random.pick([1, 3])];
   const rules = channels.map((pattern, i) => ({
     pattern,
-    history: { ...USUAL, messages: lengths[i]! },
-    hasPresence: true,
+    ...USUAL,
+    messages: lengths[i]!,
   }));
   const whenFull = seed % 7 === 0 ? random.pick(['refuse', 'refuse', 'drop'] as const) : undefined;
   const bytes = whenFull === undefined ? 16 : FULL.messageBytes;

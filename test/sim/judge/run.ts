@@ -3,7 +3,7 @@
 import { MEMORY_MARGIN } from '../../../lib/cli/backup/restore-options.js';
 import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../lib/core/core.js';
-import { ruleOf } from '../../../lib/core/log/options.js';
+import { historyLimitsOf, keyLimitsOf } from '../../../lib/core/log/options.js';
 import { BackupContent } from '../../../lib/node/disk/backup-content.js';
 import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.js';
@@ -64,8 +64,8 @@ export function runJudge(scenario: JudgeScenario, print?: Print): JudgeOutcome {
 export function settingsOf({ options, nodes, timing }: JudgeScenario): Settings {
   const { acks, copies, historyBytesPerNode: memoryBytes } = options;
   const limitsOf = (channel: string) => ({
-    ...ruleOf(options, channel).history,
-    keyAgeMs: options.keyLimits.find(({ pattern }) => pattern === channel)?.keyAge,
+    ...historyLimitsOf(options, channel),
+    keyAgeMs: keyLimitsOf(options, channel).keyAge,
   });
   return { acks, copies, nodes, memoryBytes, limitsOf, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS };
 }

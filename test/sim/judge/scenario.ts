@@ -38,14 +38,14 @@ export function makeJudgeScenario(seed: number, profile = profileOf(seed)): Judg
   const busy = Array.from({ length: random.pick([1, 2, 3]) }, (_, i) => `room${i}:${random.below(100)}`);
   const channels = isChain ? [...busy, `room3:${random.below(100)}`] : busy;
   const isFull = random.chance(0.08);
-  const rules = channels.map((pattern) => ({ pattern, history: random.pick(HISTORIES), hasPresence: true }));
+  const rules = channels.map((pattern) => ({ pattern, ...random.pick(HISTORIES) }));
   const keyAge = random.pick([2_000, 20_000, 3_600_000]);
   const expiring = channels.filter(() => random.chance(0.1)).map((pattern) => ({ pattern, keys: 10_000, keyAge }));
   const options: ChannelsOptions = {
     ...CHANNELS_DEFAULTS,
     slots: 16,
     ...random.pick([{}, {}, {}, { copies: 2 }, nodes === 5 ? { acks: 3 } : {}]),
-    rules: [...rules, { pattern: 'board:*', history: { ...USUAL, messages: 0, ageMs: 60_000 }, hasPresence: true }],
+    rules: [...rules, { pattern: 'board:*', ...USUAL, messages: 0, ageMs: 60_000 }],
     keyLimits: [...expiring, ...CHANNELS_DEFAULTS.keyLimits],
     ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
     ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),

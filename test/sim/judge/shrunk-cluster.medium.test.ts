@@ -24,7 +24,7 @@ for (const [absence, steps, goesOn] of CASES) {
       options: {
         ...CHANNELS_DEFAULTS,
         slots: 16,
-        rules: [{ pattern: channel, history: CHANNELS_DEFAULTS.history, hasPresence: true }],
+        rules: [{ pattern: channel, ...CHANNELS_DEFAULTS.history }],
       },
       channels: [channel, 'other'],
       relay: true,

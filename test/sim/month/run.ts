@@ -2,7 +2,7 @@
 
 import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../lib/core/core.js';
-import { CHANNELS_DEFAULTS, type ChannelsOptions, ruleOf } from '../../../lib/core/log/options.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions, historyLimitsOf } from '../../../lib/core/log/options.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import { NodeApi } from '../judge/node-api.js';
 import { SimulatedPatternApi } from '../judge/pattern-api.js';
@@ -110,7 +110,7 @@ export class MonthRun {
     this.#wait(1_000);
     many.end();
     const { acks, copies, historyBytesPerNode: memoryBytes } = this.#options;
-    const limitsOf = (channel: string) => ruleOf(this.#options, channel).history;
+    const limitsOf = (channel: string) => historyLimitsOf(this.#options, channel);
     const settings = { acks, copies, nodes, memoryBytes, limitsOf, noticeMs: NOTICE_MS.local, meetMs: MEET_MS };
     return { violations: judge(history, settings), history, logsMax: this.#logsMax };
   }

@@ -5,7 +5,6 @@
 {{- range $each := kindIs "slice" $value | ternary $value (list $value) }}
 {{- /* toJson, because a million would become 1e+06 */}}
 {{- $text := kindIs "string" $each | ternary $each (toJson $each) }}
-{{- if and (eq $name "channels") (kindIs "map" $each) }}{{ $text = include "halod.channelRules" $each }}{{ end }}
 {{- /* only these two switches are on by default */}}
 {{- if eq $name "console" }}{{ if eq $text "false" }}{{ $args = append $args "--no-console" }}{{ end }}
 {{- else if eq $name "anonymous" }}{{ if eq $text "false" }}{{ $args = append $args "--no-anonymous" }}{{ end }}
@@ -15,25 +14,6 @@
 {{- end }}
 {{- end }}
 {{- toJson (dict "args" (concat $args (.Values.extraArgs | default list | toStrings))) }}
-{{- end }}
-
-{{- /*
-A map of channel rules as JSON. The first matching rule applies, but Helm loses the order of a map. So each pattern is put
-before the first one that would hide it.
-*/}}
-{{- define "halod.channelRules" -}}
-{{- $ordered := list }}
-{{- range $pattern := keys . | sortAlpha }}
-{{- $next := list }}
-{{- range $other := $ordered }}
-{{- if regexMatch (print "^" (regexQuoteMeta $other | replace "\\*" ".*") "$") $pattern }}{{ $next = append $next $pattern }}{{ end }}
-{{- $next = append $next $other }}
-{{- end }}
-{{- $ordered = append $next $pattern | uniq }}
-{{- end }}
-{{- $rules := list }}
-{{- range $ordered }}{{ $rules = append $rules (print (toJson .) ":" (toJson (get $ .))) }}{{ end }}
-{{- print "{" (join "," $rules) "}" }}
 {{- end }}
 
 {{- /* Takes a list of arguments and the name of an option. Returns its value, or else halod's default if the chart needs that. */}}

@@ -11,7 +11,7 @@ import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { encodePresence, type PresenceMessage } from '../../../wire/peer/presence.js';
-import { ruleOf } from '../../log/options.js';
+import { hasPresence } from '../../log/options.js';
 import type { UserPresence } from '../../log/ports.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
@@ -145,14 +145,14 @@ export class ChannelPresence {
 
   /** From now on the client gets the members of the channel. `knownVersion`: the version of the list that it has, or `NO_VERSION`. */
   watch(reader: ClientReader, knownVersion: string): void {
-    if (!ruleOf(this.#parts.options.channels, reader.channel).hasPresence) return;
+    if (!hasPresence(this.#parts.options.channels, reader.channel)) return;
     this.#views.watch(reader, knownVersion);
     this.#handleOwnMessages();
   }
 
   /** Finds out who reads the channel now, on all nodes. */
   ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
-    if (ruleOf(this.#parts.options.channels, channel).hasPresence) return this.#queries.ask(channel, answer, now);
+    if (hasPresence(this.#parts.options.channels, channel)) return this.#queries.ask(channel, answer, now);
     answer(
       failure(
         new HalodError('forbidden', 'presence is off for this channel, see --channels (in createNode: channels)'),

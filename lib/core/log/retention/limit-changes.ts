@@ -7,7 +7,7 @@ import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { stampOfVersion } from '../../../wire/entry/entry-head.js';
 import { SOURCE_PREFIX } from '../../../wire/names.js';
 import { COST } from '../../runtime/slices.js';
-import { type HistoryLimits, ruleOf } from '../options.js';
+import { type HistoryLimits, historyLimitsOf } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Channel } from '../storage/channel.js';
 import type { Keys } from '../storage/keys/keys.js';
@@ -178,7 +178,7 @@ export class LimitChanges {
   #count(channel: string, limit: Dropped['limit']): void {
     if (isInternal(channel)) return;
     const { options } = this.#store;
-    const isOfRule = ruleOf(options, channel).history !== options.history;
+    const isOfRule = historyLimitsOf(options, channel) !== options.history;
     const key = `${limit} ${isOfRule}`;
     this.#dropped.set(key, { limit, isOfRule, messages: (this.#dropped.get(key)?.messages ?? 0) + 1 });
   }

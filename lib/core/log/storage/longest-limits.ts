@@ -3,10 +3,11 @@
  * is also removed from its copies (gone.ts), so otherwise one node with a wrong option would trim the history on all nodes.
  */
 
+import { settingOf } from '../../../wire/channel-settings.js';
 import type { RetentionRule } from '../../../wire/peer/announcement.js';
-import { matches, matchesParts } from '../../../wire/wildcards.js';
+import { matches } from '../../../wire/wildcards.js';
 import { assert } from '../../runtime/errors.js';
-import { type ChannelRule, type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../options.js';
+import { type ChannelsOptions, type HistoryLimits, historyLimitsOf, longestAgeMs } from '../options.js';
 import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from './dead-letter-limits.js';
 
 /**
@@ -29,8 +30,6 @@ export interface OtherLimits {
 
 export class LongestLimits {
   readonly #options: ChannelsOptions;
-  /** This node's rules, with their patterns already split at the stars. */
-  readonly #ownRules: readonly (ChannelRule & { readonly parts: readonly string[] })[];
   #others: OtherLimits = { rules: [], hasUnknown: false };
   /** Invariant: never empty. The first one applies. */
   #factors: readonly number[] = [1];
@@ -40,7 +39,6 @@ export class LongestLimits {
 
   constructor(options: ChannelsOptions) {
     this.#options = options;
-    this.#ownRules = options.rules.map((rule) => ({ ...rule, parts: rule.pattern.split('*') }));
   }
 
   setOthers(others: OtherLimits): void {
@@ -63,8 +61,7 @@ export class LongestLimits {
   of(channel: string): KeptLimits {
     const known = this.knownOf(channel);
     const { messages, bytes, ageMs } = known;
-    const isOfOptions = this.#others.rules.length === 0 && !hasDeadLetterLimits(channel);
-    const key = isOfOptions ? known : `${messages} ${bytes} ${ageMs}`;
+    const key = known === this.#options.history ? known : `${messages} ${bytes} ${ageMs}`;
     let limits = this.#shared.get(key);
     if (limits === undefined) {
       const factor = this.#factors[0]!;
@@ -78,10 +75,13 @@ export class LongestLimits {
 
   /** The longest limits that any member is known to have for the channel, without the guess for unknown ones. */
   knownOf(channel: string): HistoryLimits {
-    const own = this.#ownRules.find(({ parts }) => matchesParts(parts, channel));
     const others = this.#rulesOf(channel);
-    const keepsDeadLetters = [own, ...others].some((rule) => hasDeadLetterLimits(channel, rule?.pattern));
-    let limits = own?.history ?? this.#options.history;
+    const keepsDeadLetters =
+      hasDeadLetterLimits(channel) &&
+      [settingOf(this.#options.rules, channel, 'pattern'), ...others.map(({ pattern }) => pattern)].some((pattern) =>
+        hasDeadLetterLimits(channel, pattern),
+      );
+    let limits = historyLimitsOf(this.#options, channel);
     for (const { messages, bytes, ageMs } of keepsDeadLetters ? [...others, DEAD_LETTER_LIMITS] : others)
       limits = {
         messages: Math.max(limits.messages, messages),

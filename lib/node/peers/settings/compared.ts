@@ -1,5 +1,6 @@
 /** The settings besides retention that should be equal on all nodes, and how they are compared without being revealed. */
 import { createHash, scrypt } from 'node:crypto';
+import { readChannelPatterns } from '../../../config/channel-rules.js';
 import { type NodeOptions, OPTIONS } from '../../../config/options.js';
 import { readSockets } from '../../../config/sockets.js';
 import type { Announcement } from '../../../wire/peer/announcement.js';
@@ -62,9 +63,9 @@ function comparedPartOf(options: NodeOptions, key: keyof NodeOptions): unknown {
   if (key === 'sources') return options.sources.map(({ name, channel }) => JSON.stringify([name, channel]));
   if (key === 'anonymous') return options.anonymous !== false;
   if (key !== 'channels') return options[key];
-  return Object.entries(options.channels)
-    .filter(([, { keys, presence }]) => keys !== undefined || presence !== undefined)
-    .map(([pattern, { keys, presence }]) => JSON.stringify([pattern, keys, presence]));
+  return readChannelPatterns(options.channels)
+    .filter(({ keys, presence }) => keys !== undefined || presence !== undefined)
+    .map(({ pattern, keys, presence }) => JSON.stringify([pattern, keys, presence]));
 }
 
 /** `rotating`: one node has all secrets of the other and more, as in each step of a rotation. */

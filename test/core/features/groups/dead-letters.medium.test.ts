@@ -113,7 +113,7 @@ test('dead letters are kept for a week, and only those that expire count as drop
 test('a rule for dead letters replaces their limits, and a rule for all channels can only raise them', (t) => {
   const history = { messages: 5, bytes: 1_024, ageMs: 30 * DAY };
   const limitsWith = (pattern: string) =>
-    new LongestLimits({ ...CHANNELS_DEFAULTS, rules: [{ pattern, history, hasPresence: true }] }).of(FAILED);
+    new LongestLimits({ ...CHANNELS_DEFAULTS, rules: [{ pattern, ...history }] }).of(FAILED);
   t.like(limitsWith('#failed:*'), history);
   t.like(limitsWith('*'), { messages: 100_000, ageMs: 30 * DAY });
 });

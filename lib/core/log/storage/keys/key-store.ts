@@ -8,10 +8,9 @@ import { type Entry, idToDelete } from '../../../../wire/entry/entry.js';
 import { keptCopyOf, laterVersion, stampOf, versionOf, viewOf } from '../../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../../wire/ids.js';
-import { matches } from '../../../../wire/wildcards.js';
 import type { UserBytes } from '../../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../../runtime/slices.js';
-import type { ChannelsOptions, KeyLimits } from '../../options.js';
+import { type ChannelsOptions, type KeyLimits, keyLimitsOf } from '../../options.js';
 import type { Channel } from '../channel.js';
 import { isInternalName, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion, nameOfOverridden } from './keys.js';
 import { isWronglyOverridden, missesClearing, outranks, writeOf } from './settlements.js';
@@ -159,7 +158,7 @@ export class KeyStore {
   }
 
   limitsOf(channel: string): KeyLimits {
-    return this.of(channel)?.limits ?? this.#options.keyLimits.find(({ pattern }) => matches(pattern, channel))!;
+    return this.of(channel)?.limits ?? keyLimitsOf(this.#options, channel);
   }
 
   /** Valid until the next call. */

@@ -6,7 +6,7 @@ import { LIMITS } from '../../../../base/limits.js';
 import type { NodeOptions } from '../../../../config/options.js';
 import type { Session } from '../../../../core/clients/session/session.js';
 import { accountOf, type Grants } from '../../../../core/delivery/grants.js';
-import { ruleOf } from '../../../../core/log/options.js';
+import { hasPresence } from '../../../../core/log/options.js';
 import type { Entry } from '../../../../wire/entry/entry.js';
 import type { After, ClientMessage, ServerMessage } from '../../../../wire/messages.js';
 import type { Authenticator } from '../../../access/auth/authenticator.js';
@@ -233,8 +233,8 @@ export class ClientSubscriptions implements ParentOfSubscription {
 
   #create(channel: string, request: Request, { isServerSide }: { isServerSide: boolean }): ChannelSubscription {
     const { context, session } = this.#host;
-    const { hasPresence } = ruleOf(context.core.channels.store.options, channel);
-    const joinsAndLeaves = request.join_leave && hasPresence && session ? new JoinsAndLeaves(session.user) : null;
+    const usesPresence = request.join_leave && hasPresence(context.core.channels.store.options, channel);
+    const joinsAndLeaves = usesPresence && session ? new JoinsAndLeaves(session.user) : null;
     const isRecoverable = keepsHistory(context, channel);
     const subscription = new ChannelSubscription(this, channel, { isServerSide, isRecoverable, joinsAndLeaves });
     this.#byChannel.get(channel)?.end();
