@@ -130,6 +130,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#options = options;
     const { user = '', token, getToken, apiKey, headers, state } = options;
     if (headers) checkHeaders(headers);
+    // a page that starts offline cannot ask a node whose saved messages are its own
+    if (options.outbox && typeof options.user !== 'string')
+      throw new HalodError('bad-request', "an outbox needs the option user: the user's id, or '' without a login");
     this.#hasOwnPosition = state !== undefined || (options.after ?? 'now') !== 'now';
     if (this.#hasOwnPosition) this.#ownChannelBuffer = [];
     const names = checkTransports(options.transports ?? platform.transports);

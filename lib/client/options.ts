@@ -17,7 +17,7 @@ import type { TransportName } from './transports/transport.js';
 export interface ClientOptions {
   /**
    * The user's name, for standalone nodes that do not authenticate clients. With a token or a cookie, this option only
-   * names the author of the messages that an `outbox` saves before the first connection.
+   * tells an `outbox` whose messages to show and save until the client has connected.
    */
   readonly user?: string | undefined;
   /** A JWT that authenticates the user. Use `getToken` if the client may outlive the token. */
@@ -55,7 +55,7 @@ export interface ClientOptions {
   readonly state?: ExportedState | undefined;
   /**
    * A storage such as `localStorage`, in which unsent messages survive a reload. These messages have no deadline. By
-   * default, they are kept only in memory.
+   * default, they are kept only in memory. An outbox needs the option `user`, which is `''` without a login.
    */
   readonly outbox?: OutboxStorage | undefined;
   /**

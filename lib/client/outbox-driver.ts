@@ -64,7 +64,7 @@ export function runOutbox(
     const { user } = core.manager;
     if (user === lastUser) return;
     lastUser = user;
-    if (!options.user || user === options.user) return;
+    if (user === options.user) return;
     const why = `the option user is "${options.user}", but the client is connected as "${user}"`;
     report(new HalodError('forbidden', `${why}; the messages of "${options.user}" stay in the outbox`));
   };

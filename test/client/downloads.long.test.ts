@@ -22,7 +22,7 @@ const pageFor = (url: string): string => `import { connect } from 'halod/client'
   client.openSocket('service').onopen = () => report('socket');
   connect('${url}', { transports: ['sse'] }).ready().then(() => report('sse'));
   client.subscribe({ match: 'ro*' }).on('subscribed', () => report('pattern'));
-  connect('${url}', { outbox: localStorage }).on('error', () => undefined).on('pending', () => report('outbox'));`;
+  connect('${url}', { outbox: localStorage, user: '' }).on('error', () => undefined).on('pending', () => report('outbox'));`;
 
 /** Browsers that remember a failed import never ask for its URL again. This does the same, whatever the version of Chromium does. */
 const REMEMBERING_IMPORT = `globalThis.modules ??= new Map();

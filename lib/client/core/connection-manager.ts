@@ -41,8 +41,6 @@ export class ConnectionManager {
   next: Connection | null = null;
   /** The user of the latest main connection; undefined before the first. */
   user: string | undefined;
-  /** A connection or a request for a token has failed, so the outbox must assume that the login may have changed. */
-  hasFailed = false;
   readonly #ports: ClientPorts;
   readonly #core: ManagedCore;
   /** The option `relay`: every node serves the client itself instead of redirecting it. */
@@ -176,7 +174,6 @@ export class ConnectionManager {
 
   onLost(c: Connection, code: number, reason: string, now: number): void {
     const { token } = this.#core;
-    this.hasFailed = true;
     this.#previous = c;
     const isSilent = code === CLOSE.timeout && c.isPingPending;
     if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent) {
@@ -252,7 +249,6 @@ export class ConnectionManager {
 
   onTokenFailed(reason: string, now: number): void {
     if (this.main || this.#core.isClosed) return;
-    this.hasFailed = true;
     this.#setState({ state: 'connecting', reason: `no token: ${reason}` });
     this.#connectAt = now + this.#nodeSelector.backoffAfterFailure();
   }

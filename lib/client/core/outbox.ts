@@ -23,7 +23,7 @@ import type { PublishDone } from './ports.js';
 import {
   type Author,
   authorOf,
-  LAST_USER_KEY,
+  COUNT_KEY,
   type OutboxOptions,
   type OutboxStorage,
   type SavedMessage,
@@ -100,8 +100,6 @@ export class Outbox {
   #scanAt = AT_ONCE;
   /** The keys of the messages that `onPending` got last, joined. */
   #reportedKeys: string | undefined;
-  /** The connection whose user was last saved under `LAST_USER_KEY`. */
-  #recordedConnection: Connection | undefined;
   #isStorageFailing = false;
   /** Any message from the node ends this wait. If none comes, the core replaces the connection. */
   #awaitsPong = false;
@@ -166,23 +164,13 @@ export class Outbox {
     const storage = this.#storage;
     this.#scanAt = now + SCAN_MS;
     // in any other kind of storage, saved messages would never be found, or would seem damaged
-    if (typeof storage.length !== 'number' || typeof (storage.getItem(LAST_USER_KEY) ?? '') !== 'string')
+    if (typeof storage.length !== 'number' || typeof (storage.getItem(COUNT_KEY) ?? '') !== 'string')
       throw new TypeError('an outbox needs a number `length` and synchronous methods, like localStorage');
     const keys = Array.from({ length: storage.length }, (_, i) => storage.key(i) ?? '')
       .filter((key) => MESSAGE_KEY.test(key))
       .sort((a, b) => numberOf(a) - numberOf(b) || (a < b ? -1 : 1));
     this.#messages = new Map();
-    for (const key of new Set([...keys, ...this.#waiting.keys(), ...this.#sendings.keys()])) {
-      const saved = this.#reloadOrSettle(key);
-      if (saved !== undefined && userOf(saved) === undefined) this.#assignAuthor(key, saved);
-    }
-    const c = this.#core.manager.readyMain;
-    if (c === null || c === this.#recordedConnection) return;
-    this.#recordedConnection = c;
-    if (storage.getItem(LAST_USER_KEY) === c.user) return;
-    // removed first, so that a full storage does not go on naming the previous user
-    storage.removeItem(LAST_USER_KEY);
-    storage.setItem(LAST_USER_KEY, c.user);
+    for (const key of new Set([...keys, ...this.#waiting.keys(), ...this.#sendings.keys()])) this.#reloadOrSettle(key);
   }
 
   /** Reads a message from the storage again. If it has left the outbox, settles its `publish` and returns undefined. */
@@ -200,7 +188,7 @@ export class Outbox {
     if (text === null) return undefined;
     // an outcome stays for a while if the tab that wrote the message may still wait for it
     if (isAwaited || !saved || this.#ports.time() > saved.time + OUTCOME_KEPT_MS) storage.removeItem(key);
-    if (!saved) this.#ports.onStorageError(new Error(`${key} was damaged, and is removed`));
+    if (!saved) this.#ports.onStorageError(new Error(`${key} was damaged or had no author, and is removed`));
     return undefined;
   }
 
@@ -222,22 +210,6 @@ export class Outbox {
     this.#messages.delete(key);
     this.#sendings.get(key)?.unlock?.();
     this.#sendings.delete(key);
-  }
-
-  /**
-   * Assigns an author to a message that was saved before its client knew the user. The author is the user of this connection
-   * if the login cannot have changed since: this client saved the message, and has had no failure or found no earlier user in
-   * the storage; or the last connection before the message had the same user.
-   */
-  #assignAuthor(key: string, saved: SavedMessage): void {
-    const { manager } = this.#core;
-    const c = manager.readyMain;
-    const user = c?.user ?? userOf(authorOf(this.#core, {}));
-    if (user === undefined) return;
-    const isFirstLogin = this.#waiting.has(key) && (saved.previous === null || !manager.hasFailed);
-    if (isFirstLogin || user === (saved.previous ?? '')) this.#write(key, { ...saved, previous: undefined, user });
-    else if (c !== null)
-      this.#end(key, saved, failure('forbidden', 'another user may have written it; pass the option user to connect'));
   }
 
   #sendOldestOfEachChannel(c: Connection, now: number): void {
@@ -360,11 +332,7 @@ export class Outbox {
 
   #reportPending(): void {
     const user = userOf(authorOf(this.#core, this.#options));
-    const assumed = user ?? this.#storage.getItem(LAST_USER_KEY) ?? '';
-    const shown = [...this.#messages].filter(([key, saved]) => {
-      const author = userOf(saved);
-      return author === undefined ? this.#waiting.has(key) || (saved.previous ?? '') === assumed : author === assumed;
-    });
+    const shown = [...this.#messages].filter(([, saved]) => userOf(saved) === user);
     const keys = shown.map(([key]) => key).join();
     if (keys === this.#reportedKeys) return;
     this.#reportedKeys = keys;
@@ -408,8 +376,10 @@ function parse(text: string | null): SavedMessage | SavedOutcome | undefined {
   try {
     const saved = JSON.parse(text ?? '');
     // `dataOf` throws if the message's data is damaged
-    if (!saved.outcome) dataOf(saved);
-    return saved;
+    if (saved.outcome) return saved;
+    dataOf(saved);
+    // a message without an author could be that of any user
+    return userOf(saved) === undefined ? undefined : saved;
   } catch {
     return undefined;
   }

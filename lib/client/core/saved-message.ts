@@ -23,9 +23,7 @@ export interface OutboxStorage {
   removeItem(key: string): void;
 }
 
-/** The user of the latest connection of any tab; '' if it was anonymous. */
-export const LAST_USER_KEY = 'halod:user';
-const COUNT_KEY = 'halod:count';
+export const COUNT_KEY = 'halod:count';
 /**
  * Padding that reserves room for three tabs in `senders`. A tab must add itself there before it sends the message, and
  * that write has to succeed even if the storage is full.
@@ -47,8 +45,6 @@ export interface SavedMessage extends Author {
   readonly message: Omit<PublishItem, 'data'> & { readonly id: string; readonly data: string | [string] };
   /** When it was written. All times are those of the wall clock, which tabs share. */
   readonly time: number;
-  /** The value of `LAST_USER_KEY` at that time; null if no tab had connected yet. */
-  readonly previous?: string | null | undefined;
   /** For each tab, the time of its earliest attempt that may have stored the message. A tab changes only its own entry. */
   readonly senders?: Readonly<Record<string, number | undefined>>;
   /** Old saved messages have this one time instead of `senders`. */
@@ -64,6 +60,7 @@ export interface SavedOutcome {
 /** The options of a client that concern its outbox. */
 export interface OutboxOptions {
   readonly outbox?: OutboxStorage | undefined;
+  /** The client refuses an outbox without it. */
   readonly user?: string | undefined;
 }
 
@@ -91,7 +88,7 @@ export function saveMessage(
   const key = `halod:${count}:${id}`;
   const { data } = item;
   const message = { ...item, id: item.id ?? id, data: typeof data === 'string' ? data : [encodeBase64(data)] };
-  const saved = { ...authorOf(core, options), message, time, previous: storage.getItem(LAST_USER_KEY) };
+  const saved = { ...authorOf(core, options), message, time };
   storage.setItem(COUNT_KEY, `${count}`);
   storage.setItem(key, JSON.stringify(saved) + ' '.repeat(SPARE_CHARS));
   return key;

@@ -55,7 +55,7 @@ test('over HTTP, a message does not go out with a cookie that has changed since 
   let user = 'ann';
   const node = await createNode({ port: 0, authenticate: () => ({ user }), authorize: () => true });
   t.teardown(() => node.close({ drain: false }));
-  const client = connect(node.url, { outbox: new MemoryStorage(), transports: ['sse'] });
+  const client = connect(node.url, { user, outbox: new MemoryStorage(), transports: ['sse'] });
   t.teardown(() => client.close());
   await client.ready();
   user = 'bob';
@@ -142,7 +142,7 @@ testsThatNeed(CHROMIUM, "install Debian's chromium")(
   'what two tabs write offline outlasts reloads, even without the code of the outbox, and is stored once and in order',
   async (t) => {
     const contents = `import { connect } from 'halod/client';
-      globalThis.client = connect('/halod', { outbox: localStorage, backoffCapMs: 200 }).on('error', () => undefined);`;
+      globalThis.client = connect('/halod', { outbox: localStorage, user: 'ann', backoffCapMs: 200 }).on('error', () => undefined);`;
     const bundle = { bundle: true, splitting: true, format: 'esm', outdir: '/', write: false } as const;
     const { outputFiles } = await build({ ...bundle, stdin: { contents, resolveDir: ROOT } });
     const server = createServer();

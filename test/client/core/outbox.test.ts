@@ -3,6 +3,7 @@ import test from 'ava';
 import { type ErrorCode, type ErrorSubcode, HalodError, withSubcode } from '../../../lib/base/errors.js';
 import { dataOf, Outbox, type OutboxPorts } from '../../../lib/client/core/outbox.js';
 import { type OutboxOptions, saveMessage } from '../../../lib/client/core/saved-message.js';
+import { connect } from '../../../lib/client/index.js';
 import type { PublishOutcome } from '../../../lib/wire/messages.js';
 import { MemoryStorage } from '../../sim/model/memory-storage.js';
 import { ScriptedClient } from './script.js';
@@ -42,8 +43,7 @@ class Tab {
   readonly #outbox: Outbox;
   #ref = 0;
 
-  /** Without `user` and `token`, the login is in a cookie. */
-  constructor(browser: Browser, { user, token }: { user?: string; token?: string } = {}) {
+  constructor(browser: Browser, { user = 'ann', token }: { user?: string; token?: string } = {}) {
     this.#browser = browser;
     this.#options = { outbox: browser, user };
     this.client = new ScriptedClient(token === undefined ? {} : { token: { value: token } }).start();
@@ -150,7 +150,7 @@ test('a tab learns the outcome of a message that another tab has sent, and never
   new Tab(browser).connect('ann').answer().answer('forbidden');
   browser.time += HOUR_MS / 2;
   t.deepEqual([offline.connect('ann').sent(), offline.outcomes], [[], ['stored', 'forbidden']]);
-  t.deepEqual([...browser.items.keys()].sort(), ['halod:count', 'halod:user']);
+  t.deepEqual([...browser.items.keys()].sort(), ['halod:count']);
 });
 
 for (const other of ['bob', '']) {
@@ -169,24 +169,32 @@ test('a token names the author before the first connection, and its signature is
   t.deepEqual([new Tab(browser).connect('bob').sent(), new Tab(browser).connect('zoë').sent()], [[], ['a']]);
 });
 
-test('what a page wrote without knowing its user is sent only if the login is the same before and after', (t) => {
-  for (const [next, sent, unsent] of [
-    ['ann', ['a'], []],
-    ['bob', [], ['a forbidden']],
-  ] as const) {
+test("a page that starts offline neither shows nor sends the previous user's messages", (t) => {
+  for (const user of ['bob', '']) {
     const browser = new Browser();
-    new Tab(browser).connect('ann');
-    t.deepEqual(new Tab(browser).write('a').pending, ['a']);
-    const tab = new Tab(browser).connect(next);
-    t.deepEqual([tab.sent(), tab.unsent], [sent, unsent]);
+    new Tab(browser, { user: 'ann' }).connect('ann').lose().write('of ann');
+    const tab = new Tab(browser, { user }).write('own');
+    t.deepEqual(tab.pending, ['own']);
+    t.deepEqual([tab.connect(user).sent(), tab.answer().sent(), tab.unsent], [['own'], [], []]);
+    t.deepEqual(new Tab(browser, { user: 'ann' }).pending, ['of ann']);
   }
 });
 
-test('after a login, a page may write before its first connection, unless an attempt to connect has failed', (t) => {
+test('a client refuses an outbox without a user', (t) => {
+  for (const login of [{}, { user: undefined }, { user: null as never }, { getToken: () => tokenOf('ann') }])
+    t.throws(() => connect('127.0.0.1:1', { outbox: new Browser(), ...login }), {
+      code: 'bad-request',
+      message: /needs the option user/,
+    });
+});
+
+test('a saved message without an author is removed, and no user sees its text', (t) => {
   const browser = new Browser();
-  new Tab(browser).connect('ann');
-  t.deepEqual(new Tab(browser).write('a').connect('bob').sent(), ['a']);
-  t.deepEqual(new Tab(browser).write('b').lose().connect('cy').outcomes, ['forbidden']);
+  const message = { channel: 'room', data: '"private"', id: 'a' };
+  browser.setItem('halod:1:a', JSON.stringify({ message, time: browser.time, previous: 'ann' }));
+  const tab = new Tab(browser, { user: 'ann' });
+  t.deepEqual([tab.pending, tab.connect('ann').sent(), tab.unsent, browser.length], [[], [], [], 0]);
+  t.regex(String(tab.storageErrors), /no author/);
 });
 
 test('a message that was perhaps stored is sent again only while its id is surely taken', (t) => {

@@ -66,7 +66,7 @@ test('each entrance takes a message of the largest size, and refuses one byte mo
     many: (channel, data) => node.publishToMany([channel], data),
     publisher: (channel, data) => app.publish(channel, data),
     client: (channel, data) => clientOf(t, node.url).publish(channel, data),
-    outbox: (channel, data) => clientOf(t, node.url, { outbox: memoryStorage() }).publish(channel, data),
+    outbox: (channel, data) => clientOf(t, node.url, { outbox: memoryStorage(), user: '' }).publish(channel, data),
     polling: (channel, data) => clientOf(t, node.url, { transports: ['poll'] }).publish(channel, data),
     http: (channel, data) => post(node, '/v1/publish', { channel, data: base64(data), encoding: 'base64' }),
     centrifugo: (channel, data) => post(node, '/api/publish', { channel, b64data: base64(data) }),
@@ -116,7 +116,7 @@ test('a source and a publish hook may produce large messages', async (t) => {
 
 test('a message from before the connection fails alone if it is too large for the node', async (t) => {
   const node = await startNode(t, { slots: 16 });
-  for (const options of [{}, { outbox: memoryStorage() }, { transports: ['sse'] as const }]) {
+  for (const options of [{}, { outbox: memoryStorage(), user: '' }, { transports: ['sse'] as const }]) {
     const client = clientOf(t, node.url, options);
     const results = await Promise.allSettled(
       [BYTES, 1, 'é'.repeat(40_000), 2].map((data) => client.publish('room', data)),

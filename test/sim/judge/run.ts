@@ -176,9 +176,8 @@ class JudgeRun {
         now: () => this.#time,
         after: (ms, run) => world.at(world.now + ms, run),
         channels: () => channels,
-        open: (tab, { user, isNamed }, outbox) => {
-          this.#newPage = (ports) =>
-            new PageProgram({ urls, user, relay }, { outbox, ...(isNamed && { user }) }, world, ports);
+        open: (tab, { user }, outbox) => {
+          this.#newPage = (ports) => new PageProgram({ urls, user, relay }, { outbox, user }, world, ports);
           world.start(TABS_FROM + tab);
           return world.hosts[TABS_FROM + tab]!.process!.program as PageProgram;
         },

@@ -3,7 +3,7 @@
  * becomes of a message whose page is gone is read from the storage.
  */
 import { OUTCOME_KEPT_MS } from '../../../lib/client/core/outbox.js';
-import { LAST_USER_KEY, type OutboxStorage } from '../../../lib/client/core/saved-message.js';
+import type { OutboxStorage } from '../../../lib/client/core/saved-message.js';
 import type { SeededRandom } from '../world-random.js';
 import type { WriteAnswer } from './callers.js';
 import { NEVER, textOfNumber, textsIn, type UserHistory, type Write } from './history.js';
@@ -17,8 +17,6 @@ export interface Page {
 
 export interface PageLogin {
   readonly user: string;
-  /** False as with a cookie: the outbox only learns the user from a node. */
-  readonly isNamed: boolean;
 }
 
 export interface BrowserPorts {
@@ -62,8 +60,7 @@ export class OutboxUsers extends MemoryStorage {
       this.#user = random.pick(LOGINS);
     } else if (choice < 0.3) this.#close(tab);
     else {
-      const isNamed = this.getItem(LAST_USER_KEY) !== this.#user || random.chance(0.5);
-      this.#open(tab, { user: this.#user, isNamed });
+      this.#open(tab, { user: this.#user });
       for (let left = random.pick([0, 1, 1, 3]); left > 0; left--) this.#write(tab);
     }
     this.#ports.after(random.pick(PAUSES_MS), () => this.act());
@@ -73,9 +70,9 @@ export class OutboxUsers extends MemoryStorage {
   calmDown(): void {
     this.#isCalm = true;
     this.#close(1);
-    this.#open(0, { user: this.#user, isNamed: true });
+    this.#open(0, { user: this.#user });
     const other = LOGINS.find((user) => user !== this.#user)!;
-    this.#open(1, { user: other, isNamed: true });
+    this.#open(1, { user: other });
   }
 
   end(): void {
