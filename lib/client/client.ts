@@ -301,6 +301,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         core: this.#core,
         stopReading: () => this.#stopReading(channel),
         setPresence: (state) => this.#setPresence(channel, state),
+        stopPresence: () => this.#runtime.run(() => this.#core.readers.stopPresence(channel)),
         listensToGaps: () => this.hasListener('gap'),
         isForApplication: (message) => this.#isForApplication(message),
         emitGap: (gap) => this.emit('gap', gap),
@@ -309,7 +310,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       });
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
-    return shared.subscribe(after, { isIndependent, wantsState: options.state });
+    return shared.subscribe(after, { isIndependent, wantsState: options.state, usesPresence: !!options.presence });
   }
 
   #subscribeToPattern(pattern: ChannelPattern, options: PatternOptions): PatternSubscription {
@@ -378,7 +379,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.#query({ type: 'history', channel, ...options });
   }
 
-  /** Asks who is subscribed to the channel at this moment. */
+  /** Asks who is subscribed to the channel with `presence` at this moment. */
   async presence(channel: string): Promise<Presence> {
     checkChannel(channel);
     return this.#query({ type: 'presence', channel });

@@ -82,8 +82,8 @@ export interface SubscribeOptions {
   /** Starts with this many of the newest messages. Use it instead of `after`. */
   readonly last?: number | undefined;
   /**
-   * If `true`, the subscription reports who reads the channel. An object such as `{ status: 'online' }` does the same,
-   * and becomes the state that others see of this user. Default: `false`.
+   * If `true`, the subscription reports who uses presence in the channel, and those users see this one. An object
+   * such as `{ status: 'online' }` does the same, and becomes the state that others see of this user. Default: `false`.
    */
   readonly presence?: boolean | PresenceState | object | undefined;
   /**

@@ -18,6 +18,8 @@ export class SharedChannel implements SubscriptionParent {
   readonly #reader: ChannelReader;
   /** Each subscription, with its `CatchUp` if it has ever been behind. */
   readonly #subscriptions = new Map<Subscription, CatchUp | undefined>();
+  /** Other clients see this one only while one of these is open. */
+  readonly #usingPresence = new Set<Subscription>();
   /** The map that subscriptions with the option `state` share. `#state` fills it. */
   readonly #values = new Map<string, unknown>();
   #state: ChannelState | undefined;
@@ -44,7 +46,11 @@ export class SharedChannel implements SubscriptionParent {
    */
   subscribe(
     after: After | undefined,
-    { isIndependent, wantsState }: { isIndependent?: boolean; wantsState?: boolean | undefined } = {},
+    {
+      isIndependent,
+      wantsState,
+      usesPresence,
+    }: { isIndependent?: boolean; usesPresence?: boolean; wantsState?: boolean | undefined } = {},
   ): Subscription {
     const values = wantsState ? this.#values : undefined;
     const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
@@ -52,6 +58,7 @@ export class SharedChannel implements SubscriptionParent {
     const start = startsWithReader ? undefined : this.#separateStart(after);
     const catchUp = start === undefined ? undefined : new CatchUp(subscription, this.#calls, start);
     this.#subscriptions.set(subscription, catchUp);
+    if (usesPresence) this.#usingPresence.add(subscription);
     if (wantsState && this.#reader.started) this.#loadState();
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
@@ -157,11 +164,22 @@ export class SharedChannel implements SubscriptionParent {
     this.#subscriptions.set(subscription, new CatchUp(subscription, this.#calls, progress.position, progress));
   }
 
+  setPresence(subscription: Subscription, state: object): void {
+    this.#calls.setPresence(state);
+    this.#usingPresence.add(subscription);
+  }
+
   endSubscription(subscription: Subscription, error?: Error): void {
     if (!this.#hasEnded) {
       this.#subscriptions.delete(subscription);
       if (this.#subscriptions.size === 0) this.#calls.stopReading();
-      else this.#calls.onActive();
+      else {
+        if (this.#usingPresence.delete(subscription) && this.#usingPresence.size === 0) {
+          this.presence = undefined;
+          this.#calls.stopPresence();
+        }
+        this.#calls.onActive();
+      }
     }
     subscription.end(error);
   }

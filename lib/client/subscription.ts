@@ -76,6 +76,7 @@ export interface SubscriptionParent {
   /** Too many messages wait for an iterator of this subscription. */
   onFull(subscription: object): void;
   endSubscription(subscription: object, error?: Error): void;
+  setPresence(subscription: object, state: object): void;
   /** Who reads the channel; undefined before it is known. */
   readonly presence: Presence | undefined;
 }
@@ -89,6 +90,8 @@ export interface ClientCalls {
   };
   readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
   setPresence(state: object): void;
+  /** Called when no remaining subscription uses presence. */
+  stopPresence(): void;
   /** False for the removal of a key, for a duplicate, and for this client's own message with `echo: false`. */
   isForApplication(message: WireMessage): boolean;
   /** Whether the client has a listener for the gaps of all channels. */
@@ -234,7 +237,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     return history;
   }
 
-  /** Asks who is subscribed to this channel at this moment. */
+  /** Asks who is subscribed to this channel with `presence` at this moment. */
   presence(): Promise<Presence> {
     return this.#calls.client.presence(this.channel);
   }
@@ -244,11 +247,11 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
    * removes a field. If the subscription was made without the option `presence`, it reports the members from now on.
    */
   setPresence(state: PresenceState | object): void {
-    if (!this.closed) this.#calls.setPresence(state);
+    if (!this.closed) this.#parent.setPresence(this, state);
   }
 
   /**
-   * The users who read the channel, if you subscribed with `presence`. The list is empty until it has loaded. It is
+   * The channel's members, if you subscribed with `presence`. The list is empty until it has loaded. It is
    * also empty once the channel has more than 1,000 users, until they are down to 900.
    */
   get members(): readonly PresentMember[] {

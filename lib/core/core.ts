@@ -37,7 +37,7 @@ import type { GroupSettings } from './features/groups/storage.js';
 import type { PatternStatePage } from './features/patterns/questions.js';
 import type { PatternPage, PatternQuery } from './features/patterns/reads.js';
 import type { EventQueue } from './features/presence/event-queue.js';
-import type { BatchOutcome, PresenceResult } from './features/presence/types.js';
+import type { BatchOutcome, PresenceResult, Viewer } from './features/presence/types.js';
 import type { CoreCallbacks } from './host/base-parts.js';
 import type { CoreOptions } from './host/options.js';
 import type { NodePorts, NodeState } from './host/ports.js';
@@ -459,8 +459,8 @@ export class Core {
     this.#runAppCall(now, () => feed.settle(outcome, now));
   }
 
-  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
-    this.#runAppCall(now, () => this.#parts.presence.ask(channel, answer, now));
+  presence(channel: string, viewer: Viewer, answer: ResultCallback<PresenceResult>, now: number): void {
+    this.#runAppCall(now, () => this.#parts.presence.ask(channel, viewer, answer, now));
   }
 
   /** Asks all nodes. `answer` is called when all have answered, or with an error. */

@@ -173,7 +173,7 @@ export function useMessages(channel: string | ChannelPattern | null, onMessage: 
 }
 
 /**
- * Returns who reads the channel. `state` is what others see of this user. The hook sends it after each render that
+ * Returns the channel's members. `state` is what others see of this user. The hook sends it after each render that
  * changes it, and removes its fields when the component unmounts or changes its channel.
  *
  * Several hooks on one channel share the user's state. If two set the same field, the later one wins.

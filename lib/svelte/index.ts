@@ -123,7 +123,7 @@ export function useMessages<T = unknown, const C extends string | ChannelPattern
 }
 
 /**
- * Returns who reads the channel. `state` is what others see of this user. The hook sends it whenever it changes, and
+ * Returns the channel's members. `state` is what others see of this user. The hook sends it whenever it changes, and
  * removes its fields when the component unmounts or changes its channel.
  * @example
  * ```ts

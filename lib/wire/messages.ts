@@ -42,7 +42,7 @@ export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden' | '
   readonly error?: HalodError;
 }
 
-/** The client wants to see who else reads the channel. */
+/** The client wants to see who else uses presence in the channel, and to be seen by them. */
 export interface PresenceRequest {
   /** The client's own state in this channel, any JSON value. */
   readonly state?: unknown;

@@ -71,7 +71,7 @@ test.serial('when a node dies, its users reconnect to other nodes, and nobody se
   await cluster.ownerOf('room').close({ drain: false });
   // once the events of a guest arrive, the new owner has also sent its list of the other users
   const guest = connect(cluster.urls, { user: 'guest' });
-  guest.subscribe('room');
+  guest.subscribe('room', { presence: true });
   const joined = ['join guest'];
   await until('all see the guest', () => events.every((seen) => seen.length > 0));
   t.deepEqual(events, [joined, joined, joined]);
@@ -81,3 +81,29 @@ test.serial('when a node dies, its users reconnect to other nodes, and nobody se
   t.deepEqual(events, [left, left, left]);
   t.true(clients.every(({ room }) => usersIn(room) === allUsers));
 });
+
+for (const transport of ['websocket', 'sse', 'poll'] as const satisfies readonly TransportName[]) {
+  test.serial(`over ${transport}: a reader is seen only while one of its subscriptions uses presence`, async (t) => {
+    const cluster = await ClientTestCluster.start(2);
+    t.teardown(() => cluster.close());
+    const [alice, bob] = ['alice', 'bob'].map((user, i) =>
+      connect(cluster.urls[i]!, { user, transports: [transport] }),
+    );
+    t.teardown(() => Promise.all([alice!.close(), bob!.close()]).then(() => undefined));
+    const received: unknown[] = [];
+    bob!.subscribe('room').on('message', ({ data }) => received.push(data));
+    await bob!.ready();
+    const room = alice!.subscribe('room', { presence: true });
+    await until('alice sees only herself', () => usersIn(room) === 'alice');
+    t.deepEqual((await alice!.presence('room')).users, ['alice']);
+    for (const round of [1, 2]) {
+      const withPresence = bob!.subscribe('room', { presence: true });
+      await until('both see both', () => [room, withPresence].every((each) => usersIn(each) === 'alice,bob'));
+      withPresence.close();
+      await alice!.publish('room', round);
+      await until('bob has left', () => usersIn(room) === 'alice');
+    }
+    await until('bob has gone on reading', () => received.length >= 2);
+    t.deepEqual(received, [1, 2]);
+  });
+}

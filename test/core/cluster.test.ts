@@ -164,6 +164,7 @@ test('presence includes the clients that a draining node still has', (t) => {
   const present: string[][] = [];
   asked!.core.presence(
     'room',
+    'app',
     (answer) => present.push(answer.ok ? answer.value.members.map(({ user }) => user) : []),
     cluster.now,
   );

@@ -97,7 +97,7 @@ function useAllNodes(cluster: TestCluster, random: SeededRandom, round: number):
     };
     core.publish({ ...numbered, firstTriedAt: cluster.now, done: () => undefined }, cluster.now);
     core.history(channel, 'start', 10, () => undefined, cluster.now);
-    core.presence(channel, () => undefined, cluster.now);
+    core.presence(channel, 'app', () => undefined, cluster.now);
     usePatterns(core, cluster, round);
     cluster.run(20);
     if (random.chance(0.7)) session.onClosed(cluster.now);

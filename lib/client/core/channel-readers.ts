@@ -86,7 +86,7 @@ export class ChannelReaders {
     const reader = this.#readers.get(channel);
     if (reader === undefined) return;
     reader.isWanted = false;
-    if (reader.isOwn) return;
+    if (reader.isOwn) return this.stopPresence(channel);
     if (this.chosen.has(channel)) {
       // subscribing again removes the client's presence state
       reader.members = null;
@@ -108,6 +108,14 @@ export class ChannelReaders {
       return;
     }
     reader.members = new ChannelMembers(state, now);
+    this.#subscribeOnAll(reader);
+  }
+
+  /** The client goes on reading the channel, but other clients no longer see it there. */
+  stopPresence(channel: string): void {
+    const reader = this.#readers.get(channel);
+    if (!reader?.members) return;
+    reader.members = null;
     this.#subscribeOnAll(reader);
   }
 

@@ -271,7 +271,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   async presence(channel: string): Promise<Presence> {
     checkChannel(channel);
     await this.#ready;
-    return readPresence(this.context, channel);
+    return readPresence(this.context, channel, 'app');
   }
 
   /**

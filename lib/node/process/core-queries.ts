@@ -7,7 +7,7 @@ import { HalodError } from '../../base/errors.js';
 import type { SurveyResult } from '../../core/clients/surveys.js';
 import type { Core } from '../../core/core.js';
 import type { HistoryResult } from '../../core/delivery/history/history-answer.js';
-import type { PresenceResult } from '../../core/features/presence/types.js';
+import type { PresenceResult, Viewer } from '../../core/features/presence/types.js';
 import type { AppendRequest } from '../../core/log/append.js';
 import type { ResultCallback } from '../../core/runtime/result.js';
 import { type AppendResult, type Entry, shownFieldsOf } from '../../wire/entry/entry.js';
@@ -102,9 +102,9 @@ export async function readState(
 }
 
 /** @throws HalodError */
-export async function readPresence(context: CoreAccess, channel: string): Promise<Presence> {
+export async function readPresence(context: CoreAccess, channel: string, viewer: Viewer): Promise<Presence> {
   const { members, count, anonymous } = await query<PresenceResult>(context, (core, answer, now) =>
-    core.presence(channel, answer, now),
+    core.presence(channel, viewer, answer, now),
   );
   return { users: members.map(({ user }) => user), count, members, anonymous };
 }

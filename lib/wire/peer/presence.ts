@@ -32,6 +32,8 @@ const presentUser = record({
   state: jsonUpTo(LIMITS.userStateBytesMax),
   /** When `state` was set, in milliseconds since 1970. If several clients of a user set a state, the latest counts. */
   stateAt: uint,
+  /** None of the user's connections uses presence in this channel, so only the app sees the user. */
+  onlyReads: flag,
 });
 
 /** A subject is what an event for the app is about: a user or, for `occupied` and `vacated`, this value for the channel. */
@@ -49,6 +51,17 @@ const names = listOf(name);
 const users = listOf(presentUser);
 const subjects = listOf((subject) => (subject === OCCUPANCY ? OCCUPANCY : name(subject)));
 
+/** The part of a roster, or of its changes, that clients see: the readers that use presence. */
+const rosterForClients = record({ users: nullable(users), count: uint, anonymous: uint });
+const changesForClients = record({ users, left: names, count: uint, anonymous: uint });
+
+const REPORT_END = {
+  anonymous: uint,
+  hasMore: optional(bool),
+  /** How many of the anonymous readers do not use presence. A message that has this field must also have `hasMore`. */
+  onlyReading: optional(uint),
+};
+
 const FOLLOW = 109;
 
 const MESSAGES = {
@@ -61,24 +74,41 @@ const MESSAGES = {
    * Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. `hasMore`: the list continues
    * in `readers-changed` messages, up to the first without `hasMore`.
    */
-  readers: [103, { channel, version: uint, users, anonymous: uint, hasMore: flag }],
+  readers: [103, { channel, version: uint, users, ...REPORT_END }],
   /** What changed since the report with the version `after`: new or changed users, and names of those who left. */
-  'readers-changed': [104, { channel, after: uint, version: uint, users, left: names, anonymous: uint, hasMore: flag }],
+  'readers-changed': [104, { channel, after: uint, version: uint, users, left: names, ...REPORT_END }],
   /**
    * Who is in the channel. Until it is `settled`, some nodes have not reported, so further users may be there. `users` is null
-   * if there are too many to list. `count` is the number of all users.
+   * if there are too many to list. `count` is the number of all users. `forClients` is left out if clients see the same.
    */
   roster: [
     105,
-    { channel, version: rosterVersion, settled: bool, users: nullable(users), count: uint, anonymous: uint },
+    {
+      channel,
+      version: rosterVersion,
+      settled: bool,
+      users: nullable(users),
+      count: uint,
+      anonymous: uint,
+      forClients: optional(rosterForClients),
+    },
   ],
   /** What changed since the roster with the version `after`. */
   'roster-changed': [
     106,
-    { channel, after: rosterVersion, version: rosterVersion, users, left: names, count: uint, anonymous: uint },
+    {
+      channel,
+      after: rosterVersion,
+      version: rosterVersion,
+      users,
+      left: names,
+      count: uint,
+      anonymous: uint,
+      forClients: optional(changesForClients),
+    },
   ],
-  /** Asks once, without a `watch`, who reads the channel through the receiver. */
-  'readers-ask': [107, { req: uint, channel }],
+  /** Asks once, without a `watch`, who reads the channel through the receiver. `isForClients`: only those that use presence. */
+  'readers-ask': [107, { req: uint, channel, isForClients: flag }],
   /** `others` are the names of further users, and `unnamed` is how many more there are. */
   'readers-answer': [108, { req: uint, users, others: names, unnamed: uint, anonymous: uint }],
   /**

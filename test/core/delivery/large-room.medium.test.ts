@@ -2,7 +2,7 @@
 import test from 'ava';
 import { CLOSE } from '../../../lib/base/errors.js';
 import { LIMITS } from '../../../lib/base/limits.js';
-import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
+import { ALL_GRANTS, APP_GRANTS } from '../../../lib/core/delivery/grants.js';
 import { decodeFrame } from '../../../lib/wire/peer/peer-frame.js';
 import { type RecordingSink, TestCluster, type TestNode } from '../cluster.js';
 
@@ -50,7 +50,7 @@ test('messages and changes of presence reach a large room over many turns', (t) 
   const { cluster, owner, clients, enter } = room;
   const most = mostServedInOneTurn(room, () => {
     for (const i of numbers(20)) cluster.publish(owner, 'room', i);
-    enter(owner, 'late', false);
+    enter(owner, 'late', true);
     cluster.run(2_000);
   });
   t.true(most <= 200, `${most} in one turn`);
@@ -123,18 +123,20 @@ test('revoking all tokens takes many turns, and is answered when the last connec
 });
 
 test('a node reports a large room in parts, and no list is complete before the last', (t) => {
-  const { cluster, owner, enter } = createRoom(2);
+  const { cluster, owner } = createRoom(2);
   const reported: number[] = [];
   cluster.onOutput = (_, frame) => {
     const reports = frame === null ? [] : decodeFrame(frame).messages.filter(([type]) => type === 103 || type === 104);
     reported.push(reports.reduce((sum, m) => sum + (m[m[0] === 103 ? 3 : 4] as unknown[]).length, 0));
   };
-  const { sink } = enter(owner, 'watcher', true);
+  // only the app sees these readers
+  const { session, sink } = cluster.connect(owner, '', { relay: true, grants: APP_GRANTS });
+  session.onMessage({ type: 'subscribe', channel: 'room', presence: {} }, cluster.now);
   cluster.run(2_000);
   t.is(Math.max(...reported), LIMITS.presenceReportUsers);
   const complete = sink.ofType('members').filter(({ complete }) => complete);
   t.deepEqual(
     complete.map(({ count }) => count),
-    [SIZE + 1],
+    [SIZE],
   );
 });

@@ -1,6 +1,6 @@
 /**
  * Clients that ask a node who is in a channel, or begin to watch it, at any moment. The node may refuse, or take its time. But an
- * answer, and a first list, must name every user who was there all the while.
+ * answer, and a first list, must name every user who used presence there all the while.
  */
 
 import type { Session } from '../../../lib/core/clients/session/session.js';
@@ -84,7 +84,9 @@ export class Newcomers {
     return Array.from({ length: this.#nodes }, (_, host) => {
       const program = this.#programOn(host);
       const sessions = [...(program?.core.sessions.admitted ?? [])].filter(
-        (session) => session.user !== '' && session.readers().some((one) => one.channel === channel && one.hasStarted),
+        (session) =>
+          session.user !== '' &&
+          session.readers().some((one) => one.channel === channel && one.hasStarted && one.usesPresence),
       );
       return sessions.map((session) => ({ host, program: program!, session }));
     }).flat();

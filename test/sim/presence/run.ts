@@ -152,19 +152,22 @@ function checkApp(app: SimulatedApp, world: World, scenario: PresenceScenario, v
   for (const what of app.pictureFromEvents.errors(truth)) violations.push({ rule: 'wrong events', what });
 }
 
-/** Compares what each client sees with the users that are connected. */
+/** Compares what each client sees with the connected users that use presence. */
 function checkClients(world: World, scenario: PresenceScenario, violations: PresenceViolation[]): void {
   const { nodes, clients, finalCommands } = scenario;
   const programs = world.hosts.slice(nodes).map((host) => host.process?.program as ClientProgram);
-  const connected = connectedClients(world, scenario).filter(({ reads }) => reads.includes(ROOM));
-  const users = [...new Set(connected.map(({ user }) => user))].filter((user) => user !== '').sort();
-  const anonymous = connected.filter(({ user }) => user === '').length;
   // user → the last command that set the user's state
   const stateCommands = new Map(
     finalCommands
       .filter(([, command]) => command.startsWith('state '))
       .map(([i, command]) => [clients[i]!.user, command]),
   );
+  // a client that sets a state uses presence from then on
+  const connected = connectedClients(world, scenario).filter(
+    ({ user, reads, presence }) => (presence || stateCommands.has(user)) && reads.includes(ROOM),
+  );
+  const users = [...new Set(connected.map(({ user }) => user))].filter((user) => user !== '').sort();
+  const anonymous = connected.filter(({ user }) => user === '').length;
   for (const [i, program] of programs.entries()) {
     const who = `${program.id} (${clients[i]!.user})`;
     if (program.isAway || !clients[i]!.presence) continue;

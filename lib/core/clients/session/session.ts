@@ -20,7 +20,7 @@ import type { HistoryQueries } from '../../delivery/history/history-queries.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ChannelPresence } from '../../features/presence/presence.js';
-import type { PresenceResult } from '../../features/presence/types.js';
+import { type PresenceResult, viewerOf } from '../../features/presence/types.js';
 import type { Gap } from '../../log/append.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { type Permissions, UNSUBSCRIBED_BY_APP } from '../access/permissions.js';
@@ -56,12 +56,14 @@ export interface SessionHost {
 /** One subscription of a session. */
 export class SessionReader extends FeedReader {
   readonly session: Session;
+  readonly usesPresence: boolean;
   #hasGotEntry = false;
   #chosenAt: number | undefined;
 
-  constructor(session: Session, channel: string, after: StartWord | Position, now: number) {
+  constructor(session: Session, channel: string, after: StartWord | Position, now: number, usesPresence: boolean) {
     super(channel, after, now);
     this.session = session;
+    this.usesPresence = usesPresence;
     this.noteChoice();
   }
 
@@ -327,13 +329,13 @@ export class Session {
     this.send({ type: 'error', ...ref, ...channel, error: error.toBody() });
   }
 
-  #subscribe(channel: string, after: After, now: number): void {
+  #subscribe(channel: string, after: After, now: number, { usesPresence = false } = {}): void {
     const start = parseAfter(after);
     // an anonymous client has no home until its first subscription, which may therefore redirect it
     const decidesHome = this.homeChannel === '';
     if (decidesHome && !this.#sessions.place(this, channel)) return;
     this.#endSubscription(channel);
-    const reader = new SessionReader(this, channel, start, now);
+    const reader = new SessionReader(this, channel, start, now, usesPresence);
     if (this.user !== '' && channel === `@${this.user}`) {
       this.#ownReader = reader;
     } else {
@@ -352,12 +354,12 @@ export class Session {
 
   #onSubscribe({ channel, after, presence }: Extract<ClientMessage, { type: 'subscribe' }>, now: number): void {
     const state = stateText(presence?.state);
-    this.#subscribe(channel, after ?? 'now', now);
+    this.#subscribe(channel, after ?? 'now', now, { usesPresence: presence !== undefined });
     const reader = this.#readerOf(channel);
     // a redirected client has no reader
     if (presence === undefined || reader === undefined) return;
     if (state !== '') this.#parts.presence.setState(reader, state, presence.ageMs);
-    this.#parts.presence.watch(reader, presence.known ?? '');
+    this.#parts.presence.watch(reader, presence.known ?? '', viewerOf(this));
   }
 
   #unsubscribe(channel: string): void {
@@ -423,7 +425,7 @@ export class Session {
       const { members, count, anonymous } = result.value;
       this.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
     };
-    this.#query(answer, (done) => this.#parts.presence.ask(channel, done, now));
+    this.#query(answer, (done) => this.#parts.presence.ask(channel, viewerOf(this), done, now));
   }
 
   /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */

@@ -3,9 +3,9 @@ import { LIMITS } from '../../../base/limits.js';
 import type { PresentUser } from '../../../wire/peer/presence.js';
 import { COST } from '../../runtime/slices.js';
 import type { EndedReader } from './ended-readers.js';
-import type { ReaderStates } from './reader-states.js';
-import { toPresentMember } from './roster-view.js';
-import type { ClientReader, NodeReaders, PresenceResult } from './types.js';
+import { toPresentMember } from './member-list.js';
+import { type ReaderStates, takesPrecedence } from './reader-states.js';
+import type { ClientReader, NodeReaders, PresenceResult, Viewer } from './types.js';
 
 const NO_LIMITS = { listed: Number.POSITIVE_INFINITY, named: Number.POSITIVE_INFINITY };
 
@@ -23,13 +23,14 @@ export interface ReadersNow {
 export function* describeReaders(
   { connected, betweenPolls }: ReadersNow,
   states: ReaderStates,
+  viewer: Viewer,
   { listed, named } = NO_LIMITS,
 ): Generator<number, NodeReaders> {
   const byUser = new Map<string, ClientReader[]>();
   let anonymous = 0;
   for (const reader of connected) {
     yield COST.check;
-    if (!isVisibleClient(reader)) continue;
+    if (!isVisibleClient(reader) || (viewer === 'clients' && !reader.usesPresence)) continue;
     const { user } = reader.session;
     const sameUser = byUser.get(user);
     if (user === '') anonymous++;
@@ -38,7 +39,8 @@ export function* describeReaders(
   }
   const users: PresentUser[] = [];
   const others: string[] = [];
-  const polling = new Map(betweenPolls.map(({ member }) => [member.user, member]));
+  const seen = betweenPolls.filter(({ member }) => viewer === 'app' || !member.onlyReads);
+  const polling = new Map(seen.map(({ member }) => [member.user, member]));
   for (const user of polling.keys()) if (!byUser.has(user)) byUser.set(user, []);
   for (const [user, ofUser] of byUser) {
     yield COST.check;
@@ -57,7 +59,7 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
   for (const node of nodes) {
     for (const member of node.users) {
       const known = byName.get(member.user);
-      if (!known || known.stateAt < member.stateAt) byName.set(member.user, member);
+      if (!known || takesPrecedence(member, known)) byName.set(member.user, member);
       yield COST.check;
     }
     for (const user of node.others) {

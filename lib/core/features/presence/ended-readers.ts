@@ -10,6 +10,7 @@ import type { PresentUser } from '../../../wire/peer/presence.js';
 import { FairShares } from '../../runtime/memory/fair-shares.js';
 import { COST } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
+import type { ClientReader } from './types.js';
 
 /** The limit for readers plus channels. Beyond it, a long-poll is only reported if it is open when `track` arrives. */
 export const ENDED_READERS_MAX = 20_000;
@@ -30,6 +31,8 @@ export class EndedReaders {
   }
 
   add(channel: string, member: PresentUser, now: number): void {
+    const earlier = this.#channels.get(channel)?.get(member.user);
+    if (earlier !== undefined && now < earlier.goneAt && !replaces(!member.onlyReads, earlier)) return;
     this.delete(channel, member.user);
     if (!this.#shares.admits(member.user || ANONYMOUS, 1, this.#shares.used + this.size)) return;
     const users = this.#channels.get(channel) ?? new Map<string, EndedReader>();
@@ -38,6 +41,12 @@ export class EndedReaders {
     if (users.size >= LIMITS.presenceListedMax) return;
     users.set(member.user, { member, goneAt: now + TIMEOUTS.goneMs });
     this.#shares.add(member.user || ANONYMOUS, 1);
+  }
+
+  /** The reader's user is connected again. */
+  onSubscribe({ channel, usesPresence, session: { user } }: ClientReader): void {
+    const ended = this.#channels.get(channel)?.get(user);
+    if (ended !== undefined && replaces(usesPresence, ended)) this.delete(channel, user);
   }
 
   delete(channel: string, user: string): void {
@@ -66,4 +75,9 @@ export class EndedReaders {
       return cost;
     });
   }
+}
+
+/** A tab that only reads must not hide its user while another tab, which uses presence, is between two connections. */
+function replaces(usesPresence: boolean, ended: EndedReader): boolean {
+  return usesPresence || ended.member.onlyReads === true;
 }

@@ -7,13 +7,14 @@ import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { PresenceMessage, PresentUser } from '../../../wire/peer/presence.js';
-import { Deque } from '../../runtime/memory/deque.js';
+import { AnonymousReaders } from './anonymous-readers.js';
 import { isVisibleClient } from './count-readers.js';
 import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
 import { type ClientReader, type ConnectionEnd, NO_REPORT } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
+type ReportHead = Omit<Extract<PresenceMessage, { type: 'readers' }>, 'type' | 'users'>;
 
 /** A report of more users is sent in parts of this size, between which other channels are served. */
 const USERS_PER_PART = LIMITS.presenceReportUsers;
@@ -39,11 +40,10 @@ export class LocalReaders {
   #unsent: Iterator<string> | null = null;
   /** When each user counts as gone, earliest first. Invariant: these are exactly the `#users` without a connection. */
   readonly #leaving = new Map<string, number>();
-  #connectedAnonymous = 0;
-  /** When each anonymous reader without a connection counts as gone. A new anonymous reader is assumed to be the earliest of them. */
-  readonly #leavingAnonymous = new Deque<number>();
-  /** An anonymous reader has moved to another node. Until this time at least one anonymous reader is reported. */
-  #staysOccupiedUntil: number | null = null;
+  /** Until when clients go on seeing each user whose connection with presence has ended, earliest first. */
+  readonly #shownUntil = new Map<string, number>();
+  readonly #anonymous = new AnonymousReaders();
+  readonly #anonymousWithPresence = new AnonymousReaders();
   /** No reader without a connection counts as gone before this time. */
   #keepsLeavingUntil = 0;
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
@@ -53,6 +53,7 @@ export class LocalReaders {
   /** Users who have come, changed or gone since the last report. */
   readonly #changed = new Set<string>();
   #reportedAnonymous = 0;
+  #reportedOnlyReading = 0;
 
   /** `readers`: the channel's current readers. This object takes the array over, and empties it. */
   constructor(channel: string, readers: object[], states: ReaderStates, nextVersion: () => number) {
@@ -76,16 +77,18 @@ export class LocalReaders {
     return now < this.#trackedUntil;
   }
 
-  get #anonymousCount(): number {
-    const min = this.#staysOccupiedUntil === null ? 0 : 1;
-    return Math.max(this.#connectedAnonymous + this.#leavingAnonymous.length, min);
+  #anonymousCountsFor(usesPresence: boolean): AnonymousReaders[] {
+    return usesPresence ? [this.#anonymous, this.#anonymousWithPresence] : [this.#anonymous];
+  }
+
+  get #anonymousOnlyReading(): number {
+    return Math.max(0, this.#anonymous.count - this.#anonymousWithPresence.count);
   }
 
   add(reader: ClientReader): void {
     const { user } = reader.session;
     if (user === '') {
-      this.#connectedAnonymous++;
-      this.#leavingAnonymous.shift();
+      for (const count of this.#anonymousCountsFor(reader.usesPresence)) count.add();
       return;
     }
     this.#addReader(reader);
@@ -96,6 +99,7 @@ export class LocalReaders {
     const { user } = reader.session;
     const localUser = this.#users.get(user);
     this.#leaving.delete(user);
+    if (reader.usesPresence) this.#shownUntil.delete(user);
     if (localUser !== undefined) localUser.readers.push(reader);
     else this.#users.set(user, { readers: [reader], member: this.#states.describe(user, [reader]) });
   }
@@ -103,7 +107,7 @@ export class LocalReaders {
   /** The client has unsubscribed. */
   remove(reader: ClientReader): void {
     const { user } = reader.session;
-    if (user === '') this.#connectedAnonymous--;
+    if (user === '') for (const count of this.#anonymousCountsFor(reader.usesPresence)) count.remove();
     else if (this.#removeReader(reader)) this.#markLeft(user);
   }
 
@@ -111,20 +115,29 @@ export class LocalReaders {
   onDisconnect(reader: ClientReader, now: number, ending: ConnectionEnd): void {
     const { user } = reader.session;
     const goneAt = now + TIMEOUTS.goneMs;
-    if (user !== '') {
-      if (this.#removeReader(reader)) this.#leaving.set(user, goneAt);
+    if (user === '') {
+      for (const count of this.#anonymousCountsFor(reader.usesPresence)) count.onDisconnect(ending, goneAt);
       return;
     }
-    this.#connectedAnonymous--;
-    if (ending === 'moved') this.#staysOccupiedUntil = goneAt;
-    else this.#leavingAnonymous.push(goneAt);
+    const localUser = this.#users.get(user);
+    if (reader.usesPresence && localUser?.readers.includes(reader)) {
+      // the connection may have been too short for a report
+      if (localUser.member.onlyReads) localUser.member = this.#states.describe(user, localUser.readers);
+      this.#shownUntil.delete(user);
+      this.#shownUntil.set(user, goneAt);
+    }
+    if (this.#removeReader(reader)) this.#leaving.set(user, goneAt);
   }
 
   /** The connection ended before the owner asked for reports. Call it before any reader is counted or added. */
   addEnded({ member, goneAt }: EndedReader): void {
-    if (member.user === '') return void this.#leavingAnonymous.push(goneAt);
+    if (member.user === '') {
+      for (const count of this.#anonymousCountsFor(!member.onlyReads)) count.addLeaving(goneAt);
+      return;
+    }
     this.#users.set(member.user, { readers: [], member });
     this.#leaving.set(member.user, goneAt);
+    if (!member.onlyReads) this.#shownUntil.set(member.user, goneAt);
   }
 
   keepLeavingUntil(until: number): void {
@@ -153,7 +166,11 @@ export class LocalReaders {
 
   /** Some readers may still come back, so `report` must be called again when their time is over. */
   get hasLeaving(): boolean {
-    return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0 || this.#staysOccupiedUntil !== null;
+    return (
+      this.#leaving.size + this.#shownUntil.size > 0 ||
+      this.#anonymous.hasLeaving ||
+      this.#anonymousWithPresence.hasLeaving
+    );
   }
 
   /** Whether `report` will now give up on a user whose connection has ended. */
@@ -169,7 +186,9 @@ export class LocalReaders {
     const wasSending = this.#unsent !== null;
     const { users, left } = this.#takePart();
     const count = users.length + left.length;
-    if (count === 0 && !wasSending && this.#anonymousCount === this.#reportedAnonymous) return 0;
+    const hasSameCounts =
+      this.#anonymous.count === this.#reportedAnonymous && this.#anonymousOnlyReading === this.#reportedOnlyReading;
+    if (count === 0 && !wasSending && hasSameCounts) return 0;
     const after = this.#version;
     send(this.#owner, { type: 'readers-changed', after, users, left, ...this.#nextHead() });
     return count;
@@ -199,7 +218,8 @@ export class LocalReaders {
     for (const reader of readers) {
       if (!isVisibleClient(reader)) continue;
       // an anonymous reader that has left meanwhile was already subtracted, so it must still be added
-      if (reader.session.user === '') this.#connectedAnonymous++;
+      if (reader.session.user === '')
+        for (const count of this.#anonymousCountsFor(reader.usesPresence)) count.addEarlier();
       else if (reader.state !== 'gone') this.#addReader(reader);
     }
     return readers.length;
@@ -213,8 +233,7 @@ export class LocalReaders {
       this.#changed.delete(user);
       const localUser = this.#users.get(user);
       if (localUser === undefined) return void left.push(user);
-      // a user who may come back keeps the last state
-      if (localUser.readers.length > 0) localUser.member = this.#states.describe(user, localUser.readers);
+      localUser.member = this.#describe(user, localUser);
       users.push(localUser.member);
     };
     while (this.#unsent !== null && users.length < USERS_PER_PART) {
@@ -229,12 +248,21 @@ export class LocalReaders {
     return { users, left };
   }
 
+  /** A user who may come back keeps the last state. That includes a user whose remaining connections only read. */
+  #describe(user: string, { readers, member }: LocalUser): PresentUser {
+    const current = readers.length > 0 ? this.#states.describe(user, readers) : { ...member, onlyReads: true };
+    return current.onlyReads && this.#shownUntil.has(user) ? member : current;
+  }
+
   /** Begins the next version, and returns the fields that both kinds of report have. */
-  #nextHead(): { channel: string; version: number; anonymous: number; hasMore?: true } {
+  #nextHead(): ReportHead {
     this.#version = this.#nextVersion();
-    this.#reportedAnonymous = this.#anonymousCount;
-    const head = { channel: this.channel, version: this.#version, anonymous: this.#reportedAnonymous };
-    return this.#unsent === null ? head : { ...head, hasMore: true };
+    const [anonymous, onlyReading] = [this.#anonymous.count, this.#anonymousOnlyReading];
+    [this.#reportedAnonymous, this.#reportedOnlyReading] = [anonymous, onlyReading];
+    const head = { channel: this.channel, version: this.#version, anonymous };
+    const hasMore = this.#unsent !== null;
+    if (onlyReading > 0) return { ...head, hasMore, onlyReading };
+    return hasMore ? { ...head, hasMore } : head;
   }
 
   #removeExpired(now: number): void {
@@ -244,12 +272,18 @@ export class LocalReaders {
       this.#leaving.delete(user);
       this.#markLeft(user);
     }
-    while (this.#leavingAnonymous.length > 0 && this.#leavingAnonymous.peek()! <= now) this.#leavingAnonymous.shift();
-    if (this.#staysOccupiedUntil !== null && now >= this.#staysOccupiedUntil) this.#staysOccupiedUntil = null;
+    for (const [user, goneAt] of this.#shownUntil) {
+      if (now < goneAt || this.#changed.size > USERS_PER_PART) break;
+      this.#shownUntil.delete(user);
+      this.#changed.add(user);
+    }
+    this.#anonymous.expire(now);
+    this.#anonymousWithPresence.expire(now);
   }
 
   #markLeft(user: string): void {
     this.#users.delete(user);
+    this.#shownUntil.delete(user);
     this.#changed.add(user);
   }
 }

@@ -3,7 +3,7 @@
 import type { Slot } from '../../../wire/ids.js';
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
 import { OCCUPANCY } from '../../../wire/peer/presence.js';
-import type { RosterReader } from './roster-view.js';
+import type { RosterReader } from './member-list.js';
 import type { PresenceEvent } from './types.js';
 
 export interface ChannelListener {

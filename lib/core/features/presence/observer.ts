@@ -19,9 +19,9 @@ import type { Timer } from '../../runtime/timer-queue.js';
 import { NEVER } from '../../runtime/timers.js';
 import { EventQueue } from './event-queue.js';
 import { type AppState, LostSlots } from './lost-slots.js';
+import { ANY_LIST } from './member-list.js';
 import { type ChannelListener, ObservedChannel } from './observed-channel.js';
 import type { PresenceParts } from './parts.js';
-import { ANY_LIST } from './roster-view.js';
 import type { RosterViews } from './roster-views.js';
 import type { Rosters } from './rosters.js';
 import { SlotAnnouncements } from './slot-announcements.js';
@@ -462,7 +462,7 @@ export class PresenceObserver {
     if (!this.#channelsBySlot.has(slot)) this.#channelsBySlot.set(slot, new Map());
     this.#channelsBySlot.get(slot)!.set(channel, observed);
     if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
-    this.#parts.views.watch(observed, ANY_LIST);
+    this.#parts.views.watch(observed, ANY_LIST, 'app');
     return observed;
   }
 }

@@ -18,7 +18,7 @@ import { combineReaders, describeReaders, type ReadersNow } from './count-reader
 import type { EndedReaders } from './ended-readers.js';
 import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { NodeReaders, PresenceResult } from './types.js';
+import type { NodeReaders, PresenceResult, Viewer } from './types.js';
 
 const QUERIES_IN_FLIGHT_MAX = LIMITS.publishesInFlightMax;
 
@@ -33,14 +33,17 @@ interface Query {
   readonly lateAskers: Asker[];
 }
 
+/** The queries of one kind of viewer. The app and clients never share a query or its result. */
 export class PresenceQueries {
   readonly #parts: PresenceParts;
   readonly #betweenPolls: EndedReaders;
+  readonly #viewer: Viewer;
   /** Queries that wait for peers, or whose result is being computed. Invariant: a channel has at most one. */
   readonly #byChannel = new Map<string, Query>();
   readonly #largeRoomResults = new Map<string, PresenceResult>();
 
-  constructor(parts: PresenceParts, betweenPolls: EndedReaders) {
+  constructor(parts: PresenceParts, betweenPolls: EndedReaders, viewer: Viewer) {
+    this.#viewer = viewer;
     this.#parts = parts;
     this.#betweenPolls = betweenPolls;
   }
@@ -61,7 +64,13 @@ export class PresenceQueries {
     const query: Query = { channel, ownReaders: this.#readersNow(channel, now), askers, lateAskers: [] };
     this.#byChannel.set(channel, query);
     const request: PeerRequest<ReadersAnswer> = {
-      send: (to, req) => this.#parts.send(to, { type: 'readers-ask', req, channel }),
+      send: (to, req) =>
+        this.#parts.send(to, {
+          type: 'readers-ask',
+          req,
+          channel,
+          ...(this.#viewer === 'clients' && { isForClients: true }),
+        }),
       answerTypes: ['readers-answer'],
       timeoutMs: TIMEOUTS.readMs,
       resendMs: PRESENCE_TIMES.retryMs,
@@ -87,7 +96,7 @@ export class PresenceQueries {
 
   *#answerPeer(readers: ReadersNow, reply: (readers: NodeReaders) => void): Work {
     const limits = { listed: LIMITS.presenceListedMax, named: LIMITS.presenceNamedMax };
-    reply(yield* describeReaders(readers, this.#parts.states, limits));
+    reply(yield* describeReaders(readers, this.#parts.states, this.#viewer, limits));
   }
 
   #fail({ channel, askers, lateAskers }: Query, silent: NodeId): void {
@@ -97,7 +106,7 @@ export class PresenceQueries {
   }
 
   *#answerAskers({ channel, ownReaders, askers, lateAskers }: Query, fromPeers: Iterable<NodeReaders>): Work {
-    const own = yield* describeReaders(ownReaders, this.#parts.states);
+    const own = yield* describeReaders(ownReaders, this.#parts.states, this.#viewer);
     const value = yield* combineReaders([own, ...fromPeers]);
     const { now } = this.#parts.slices;
     const readers = value.count + value.anonymous;

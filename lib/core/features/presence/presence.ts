@@ -29,14 +29,14 @@ import { Reports } from './reports.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { ClientReader, ConnectionEnd, PresenceEvent, PresenceResult, Snapshot } from './types.js';
+import type { ClientReader, ConnectionEnd, PresenceEvent, PresenceResult, Snapshot, Viewer } from './types.js';
 
 export class ChannelPresence {
   readonly #parts: PresenceParts;
   readonly #reports: Reports;
   readonly #rosters: Rosters;
   readonly #views: RosterViews;
-  readonly #queries: PresenceQueries;
+  readonly #queries: Readonly<Record<Viewer, PresenceQueries>>;
   /** Null while the app does not listen to events. */
   #observer: PresenceObserver | null = null;
   /** Users whose long-poll was just answered. A query counts them, because their next poll is about to come. */
@@ -59,7 +59,10 @@ export class ChannelPresence {
     this.#parts = { ...coreParts, backlog, states, send, handleOwnMessages };
     this.#reports = new Reports(this.#parts);
     this.#rosters = new Rosters(this.#parts);
-    this.#queries = new PresenceQueries(this.#parts, this.#betweenPolls);
+    this.#queries = {
+      app: new PresenceQueries(this.#parts, this.#betweenPolls, 'app'),
+      clients: new PresenceQueries(this.#parts, this.#betweenPolls, 'clients'),
+    };
     this.#views = new RosterViews(this.#parts, this.#queries);
     const renew = slices.job(() => this.#renewAll(slices.now));
     timers.every(PRESENCE_TIMES.renewMs, () => renew(COST_PER_SHARE));
@@ -113,7 +116,7 @@ export class ChannelPresence {
   attach(reader: ClientReader): void {
     if (reader.session.isHidden) return;
     this.#observeIfServed(reader.channel);
-    this.#betweenPolls.delete(reader.channel, reader.session.user);
+    this.#betweenPolls.onSubscribe(reader);
     this.#reports.onSubscribe(reader);
   }
 
@@ -144,15 +147,15 @@ export class ChannelPresence {
   }
 
   /** From now on the client gets the members of the channel. `knownVersion`: the version of the list that it has, or `NO_VERSION`. */
-  watch(reader: ClientReader, knownVersion: string): void {
+  watch(reader: ClientReader, knownVersion: string, viewer: Viewer): void {
     if (!hasPresence(this.#parts.options.channels, reader.channel)) return;
-    this.#views.watch(reader, knownVersion);
+    this.#views.watch(reader, knownVersion, viewer);
     this.#handleOwnMessages();
   }
 
   /** Finds out who reads the channel now, on all nodes. */
-  ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
-    if (hasPresence(this.#parts.options.channels, channel)) return this.#queries.ask(channel, answer, now);
+  ask(channel: string, viewer: Viewer, answer: ResultCallback<PresenceResult>, now: number): void {
+    if (hasPresence(this.#parts.options.channels, channel)) return this.#queries[viewer].ask(channel, answer, now);
     answer(
       failure(
         new HalodError('forbidden', 'presence is off for this channel, see --channels (in createNode: channels)'),
@@ -236,7 +239,7 @@ export class ChannelPresence {
         return this.#observer?.onAppState(m, now);
       case 'readers-ask':
         this.#parts.feeds.prioritize(m.channel);
-        return this.#queries.onAsk(from, m.req, m.channel, now);
+        return this.#queries[m.isForClients ? 'clients' : 'app'].onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
         return this.#parts.requests.onAnswer(from, m);
       default:

@@ -38,6 +38,12 @@ export class ReaderStates {
       if (own !== undefined && own.stateAt > latest.stateAt) latest = own;
       info = reader.session.info;
     }
-    return { user, info, ...latest };
+    const member = { user, info, ...latest };
+    return readers.some(({ usesPresence }) => usesPresence) ? member : { ...member, onlyReads: true };
   }
+}
+
+/** Whether `a` rather than `b` describes a user who is on several nodes: one that clients see, or else the later state. */
+export function takesPrecedence(a: PresentUser, b: PresentUser): boolean {
+  return a.onlyReads === b.onlyReads ? a.stateAt > b.stateAt : b.onlyReads === true;
 }

@@ -40,7 +40,7 @@ export class Reports {
 
   onSubscribe(reader: ClientReader): void {
     const local = this.#tracked.get(reader.channel);
-    if (local === undefined) return this.#ended.delete(reader.channel, reader.session.user);
+    if (local === undefined) return this.#ended.onSubscribe(reader);
     local.add(reader);
     this.#changed.add(local);
   }

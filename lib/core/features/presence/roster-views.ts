@@ -6,15 +6,16 @@ import type { FanOut } from '../../delivery/audience.js';
 import { renewInSteps } from '../../runtime/renewals.js';
 import { COST } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
+import type { RosterReader } from './member-list.js';
 import type { PresenceParts } from './parts.js';
 import type { PresenceQueries } from './presence-queries.js';
-import { type RosterReader, RosterView } from './roster-view.js';
+import { RosterView } from './roster-view.js';
 import { PRESENCE_TIMES } from './times.js';
-import { NO_VERSION } from './types.js';
+import { NO_VERSION, type Viewer } from './types.js';
 
 export class RosterViews {
   readonly #parts: PresenceParts;
-  readonly #queries: PresenceQueries;
+  readonly #queries: Readonly<Record<Viewer, PresenceQueries>>;
   readonly #fanOut: FanOut;
   readonly #views = new Map<string, RosterView>();
   /** Views whose owner has not answered, when to ask the owner again, and how long the wait until then is. */
@@ -22,7 +23,7 @@ export class RosterViews {
   /** Views without a client. They are kept for a while, because a long-polling client comes back soon. */
   readonly #unused = new Set<RosterView>();
 
-  constructor(parts: PresenceParts, queries: PresenceQueries) {
+  constructor(parts: PresenceParts, queries: Readonly<Record<Viewer, PresenceQueries>>) {
     this.#parts = parts;
     this.#queries = queries;
     this.#fanOut = { slices: parts.slices, waitingBytes: 0 };
@@ -32,20 +33,23 @@ export class RosterViews {
     return this.#unanswered.size > 0;
   }
 
-  watch(reader: RosterReader, knownVersion: string): void {
+  watch(reader: RosterReader, knownVersion: string, viewer: Viewer): void {
     const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel, this.#fanOut);
     this.#views.set(reader.channel, view);
     this.#unused.delete(view);
-    view.add(reader, knownVersion);
-    if (!this.#unanswered.has(view) && (view.owner === undefined || this.#hasMoved(view))) this.#ask(view);
+    view.add(reader, knownVersion, viewer);
+    if (!this.#unanswered.has(view) && (view.version === NO_VERSION || this.#hasMoved(view))) this.#ask(view);
     this.#askNodesIfNeeded(view);
   }
 
   /** Checks a roster that may still lack users against a query to all nodes. If the query fails, new clients wait for a complete roster. */
   #askNodesIfNeeded(view: RosterView): void {
-    if (!view.beginCheckIfNeeded()) return;
     const { now } = this.#parts.slices;
-    this.#queries.ask(view.channel, (result) => void (result.ok && view.onNodesAnswered(result.value)), now);
+    for (const viewer of ['app', 'clients'] as const) {
+      const list = view.listOf(viewer);
+      if (!list?.beginCheckIfNeeded()) continue;
+      this.#queries[viewer].ask(view.channel, (result) => void (result.ok && list.onNodesAnswered(result.value)), now);
+    }
   }
 
   unwatch(reader: RosterReader): void {
@@ -58,7 +62,7 @@ export class RosterViews {
     const isFromOwner = this.#ownerOf(view) === from;
     // The first roster may come from any node: if this node will soon own the channel, it may not know the current owner yet.
     // A former owner's messages count until the new owner has sent its roster, because the former one may still emit events.
-    if (!isFromOwner && view.version !== NO_VERSION && view.owner !== from) return;
+    if (!isFromOwner && view.owner !== undefined && view.owner !== from) return;
     if (m.type === 'roster') {
       view.owner = from;
       view.onRoster(m);

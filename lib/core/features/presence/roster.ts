@@ -13,8 +13,10 @@ import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
+import { takesPrecedence } from './reader-states.js';
+import { fitsInList, NO_CHANGES, RosterForClients, type UserChanges } from './roster-for-clients.js';
 import { PRESENCE_TIMES } from './times.js';
-import { NO_REPORT } from './types.js';
+import { NO_REPORT, type Viewer } from './types.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
 
@@ -32,18 +34,21 @@ interface RosterUser {
   shown: PresentUser | null;
 }
 
+/** How many anonymous readers each kind of viewer sees. */
+type AnonymousCounts = Readonly<Record<Viewer, number>>;
+
+const NO_ANONYMOUS: AnonymousCounts = { app: 0, clients: 0 };
+
 /** The last report of a node, without its users. */
 interface NodeReport {
   readonly version: number;
-  readonly anonymous: number;
+  readonly anonymous: AnonymousCounts;
   /** The node's complete report has further parts. */
   readonly hasMore: boolean;
   /** Once the last part has come, the node's reports from before this round are outdated. Null if there are none to replace. */
   readonly replacesBefore: number | null;
 }
 
-/** A room that was too large to list is listed again below this share of the limit. */
-const LIST_AGAIN_BELOW = 0.9;
 /** Beyond this many changes, watchers get the whole list or only numbers, so the changes themselves are dropped. */
 const CHANGES_MAX = 2 * LIMITS.presenceListedMax;
 const LEFT_USERS_MAX = CHANGES_MAX;
@@ -72,6 +77,9 @@ export class Roster {
   readonly #changed = new Set<string>();
   /** Some changes were applied without being sent. */
   #hasSkippedChanges = false;
+  /** Some of those changes belong to a list that watchers have, so they need it again. */
+  #hasSkippedListedChanges = false;
+  readonly #forClients = new RosterForClients();
   /** Rises whenever all earlier reports of a node become outdated. `#sweep` then removes them in slices. */
   #round = 0;
   #runningSweeps = 0;
@@ -79,10 +87,10 @@ export class Roster {
   readonly #lost = new Map<string, number>();
   /** Users who have certainly left, as opposed to being missing after a fault. Only recorded once `#neededByKeysUntil` is set. */
   #left: Set<string> | null = null;
-  /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
-  #anonymousMin = { count: 0, until: 0 };
+  /** After a node was lost, the number of anonymous readers does not fall below `counts` while its users stay listed. */
+  #anonymousMin = { counts: NO_ANONYMOUS, until: 0 };
   /** The counts last sent to watchers. Invariant: `#shownUsers` is the number of `#users` whose `shown` is set. */
-  #shownAnonymous = 0;
+  #shownAnonymous = NO_ANONYMOUS;
   #shownUsers = 0;
   /** Watchers get the users, and not only their number. */
   #isListed = true;
@@ -147,7 +155,7 @@ export class Roster {
 
   /** Whether a node has reported this user, or with `OCCUPANCY` any reader. */
   isReported(subject: string): boolean {
-    return subject === OCCUPANCY ? this.#shownUsers + this.#shownAnonymous > 0 : this.#users.has(subject);
+    return subject === OCCUPANCY ? this.#shownUsers + this.#shownAnonymous.app > 0 : this.#users.has(subject);
   }
 
   presenceOf(user: string): UserPresence {
@@ -173,10 +181,11 @@ export class Roster {
     for (const member of m.users) this.#add(from, member);
     if (m.hasMore) {
       // the node may not have counted all its readers yet, so its previous count stays
-      const anonymous = previous?.anonymous ?? 0;
+      const anonymous = previous?.anonymous ?? NO_ANONYMOUS;
       this.#sources.set(from, { version: m.version, anonymous, hasMore: true, replacesBefore });
     } else {
-      this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: null });
+      const anonymous = { app: m.anonymous, clients: Math.max(0, m.anonymous - (m.onlyReading ?? 0)) };
+      this.#sources.set(from, { version: m.version, anonymous, hasMore: false, replacesBefore: null });
       this.#awaitedNodes.delete(from);
       if (replacesBefore !== null)
         this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#onLeft(user)));
@@ -191,7 +200,7 @@ export class Roster {
     const wasAsked = this.#awaitedNodes.delete(node);
     if (!this.#sources.has(node)) return wasAsked;
     const until = now + PRESENCE_TIMES.lostMs;
-    this.#anonymousMin = { count: this.#countAnonymous(now), until };
+    this.#anonymousMin = { counts: this.#countAnonymous(now), until };
     this.#sources.delete(node);
     const onRemoved = (user: string): void => {
       if (this.#users.get(user)!.shown === null) return;
@@ -236,11 +245,10 @@ export class Roster {
     if (isFirst && this.#awaitedNodes.size > 0 && now < this.#gatherUntil) return true;
     const wasSettled = this.#isSettled;
     this.#isSettled = this.#isSettledAt(now);
-    const needsWholeList = isFirst || this.#isSettled !== wasSettled || (this.#hasSkippedChanges && this.#isListed);
+    const needsWholeList = isFirst || this.#isSettled !== wasSettled || this.#hasSkippedListedChanges;
     if (needsWholeList) this.#broadcastRoster(now);
     else if (now >= this.#nextChangesAt) this.#sendChanges(now);
-    const hasChanges =
-      this.#changed.size > 0 || this.#hasSkippedChanges || this.#countAnonymous(now) !== this.#shownAnonymous;
+    const hasChanges = this.#changed.size > 0 || this.#hasSkippedChanges || this.#hasAnonymousChanged(now);
     const expectsChanges = this.#runningSweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
     return !this.#isSettled || hasChanges || expectsChanges;
   }
@@ -283,8 +291,9 @@ export class Roster {
   #markChanged(user: string): void {
     this.#changed.add(user);
     if (this.#changed.size <= CHANGES_MAX) return;
-    this.#takeChanges();
+    const { clients } = this.#takeChanges();
     this.#hasSkippedChanges = true;
+    this.#hasSkippedListedChanges ||= this.#isListed || (this.#forClients.isListed && hasAny(clients));
   }
 
   /** Ends the wait for users of lost nodes, a limited number at a time. It pauses while a report has parts to come, which may name them. */
@@ -298,17 +307,25 @@ export class Roster {
     }
   }
 
-  #countAnonymous(now: number): number {
-    let count = 0;
-    for (const { anonymous } of this.#sources.values()) count += anonymous;
-    const min = this.#anonymousMin;
-    return now < min.until ? Math.max(count, min.count) : count;
+  #countAnonymous(now: number): AnonymousCounts {
+    let [app, clients] = [0, 0];
+    for (const { anonymous } of this.#sources.values()) {
+      app += anonymous.app;
+      clients += anonymous.clients;
+    }
+    const { counts: min, until } = this.#anonymousMin;
+    return now < until ? { app: Math.max(app, min.app), clients: Math.max(clients, min.clients) } : { app, clients };
+  }
+
+  #hasAnonymousChanged(now: number): boolean {
+    const { app, clients } = this.#countAnonymous(now);
+    return app !== this.#shownAnonymous.app || clients !== this.#shownAnonymous.clients;
   }
 
   // updates for watchers
 
   /** Returns the changes since the last call, and marks them as sent. */
-  #takeChanges(): { users: PresentUser[]; left: string[] } {
+  #takeChanges(): Record<Viewer, UserChanges> {
     const users: PresentUser[] = [];
     const left: string[] = [];
     for (const user of this.#changed) {
@@ -319,7 +336,12 @@ export class Roster {
       if (member === null) {
         this.#users.delete(user);
         if (shown !== null) left.push(user);
-      } else if (shown === null || member.state !== shown.state || member.info !== shown.info) {
+      } else if (
+        shown === null ||
+        member.state !== shown.state ||
+        member.info !== shown.info ||
+        member.onlyReads !== shown.onlyReads
+      ) {
         if (shown === null) this.#shownUsers++;
         rosterUser.shown = member;
         users.push(member);
@@ -328,40 +350,64 @@ export class Roster {
     this.#shownUsers -= left.length;
     assert(this.#shownUsers >= 0 && this.#shownUsers <= this.#users.size, 'a roster counts only users that it has');
     this.#changed.clear();
-    return { users, left };
+    return { app: { users, left }, clients: this.#forClients.apply({ users, left }) };
   }
 
   #sendChanges(now: number): void {
-    const anonymousBefore = this.#shownAnonymous;
+    const hasAnonymousChanged = this.#hasAnonymousChanged(now);
     this.#shownAnonymous = this.#countAnonymous(now);
-    const { users, left } = this.#takeChanges();
-    const haveUsersChanged = users.length > 0 || left.length > 0 || this.#hasSkippedChanges;
-    if (!haveUsersChanged && this.#shownAnonymous === anonymousBefore) return;
+    const changes = this.#takeChanges();
+    const haveUsersChanged = hasAny(changes.app) || this.#hasSkippedChanges;
+    if (!haveUsersChanged && !hasAnonymousChanged) return;
     this.#hasSkippedChanges = false;
     const { changesMs, changesPerUserMs } = PRESENCE_TIMES;
-    this.#nextChangesAt = now + Math.max(changesMs, changesPerUserMs * (this.#shownUsers + this.#shownAnonymous));
-    const max = LIMITS.presenceListedMax;
-    const isListed = this.#shownUsers <= (this.#isListed ? max : max * LIST_AGAIN_BELOW);
-    if (isListed !== this.#isListed) return this.#broadcastRoster(now);
+    this.#nextChangesAt = now + Math.max(changesMs, changesPerUserMs * (this.#shownUsers + this.#shownAnonymous.app));
+    const part = this.#forClients;
+    const isListed = fitsInList(this.#shownUsers, this.#isListed);
+    if (isListed !== this.#isListed || fitsInList(part.count, part.isListed) !== part.isListed)
+      return this.#broadcastRoster(now);
     const after = this.#version;
     this.#version = this.#parts.newVersion();
-    const changes = isListed ? { users, left } : { users: [], left: [] };
-    const counts = { count: this.#shownUsers, anonymous: this.#shownAnonymous };
-    const message = { type: 'roster-changed', channel: this.channel, after, version: this.#version } as const;
-    for (const node of this.#watchers.keys()) this.#parts.send(node, { ...message, ...changes, ...counts });
+    const forClients = {
+      ...(part.isListed ? changes.clients : NO_CHANGES),
+      count: part.count,
+      anonymous: this.#shownAnonymous.clients,
+    };
+    const isSameForClients = this.#isSameForClients && changes.app.left.length === changes.clients.left.length;
+    const message: PresenceMessage = {
+      type: 'roster-changed',
+      channel: this.channel,
+      after,
+      version: this.#version,
+      ...(isListed ? changes.app : NO_CHANGES),
+      count: this.#shownUsers,
+      anonymous: this.#shownAnonymous.app,
+      ...(!isSameForClients && { forClients }),
+    };
+    for (const node of this.#watchers.keys()) this.#parts.send(node, message);
+  }
+
+  /** Every reader uses presence, so messages need no separate part for clients. */
+  get #isSameForClients(): boolean {
+    const { count, isListed } = this.#forClients;
+    const { app, clients } = this.#shownAnonymous;
+    return count === this.#shownUsers && isListed === this.#isListed && app === clients;
   }
 
   #broadcastRoster(now: number): void {
     this.#takeChanges();
     this.#hasSkippedChanges = false;
+    this.#hasSkippedListedChanges = false;
     this.#shownAnonymous = this.#countAnonymous(now);
-    this.#isListed = this.#shownUsers <= LIMITS.presenceListedMax;
+    this.#isListed = fitsInList(this.#shownUsers, this.#isListed);
+    this.#forClients.decideOnListing();
     this.#version = this.#parts.newVersion();
     this.#sendRoster(this.#watchers.keys());
   }
 
   #sendRoster(nodes: Iterable<NodeId>): void {
     const members = (): PresentUser[] => [...this.#users.values()].flatMap(({ shown }) => shown ?? []);
+    const part = this.#forClients;
     const message: PresenceMessage = {
       type: 'roster',
       channel: this.channel,
@@ -369,19 +415,25 @@ export class Roster {
       settled: this.#isSettled,
       users: this.#isListed ? members() : null,
       count: this.#shownUsers,
-      anonymous: this.#shownAnonymous,
+      anonymous: this.#shownAnonymous.app,
+      ...(!this.#isSameForClients && {
+        forClients: { users: part.users, count: part.count, anonymous: this.#shownAnonymous.clients },
+      }),
     };
     for (const node of nodes) this.#parts.send(node, message);
   }
+}
+
+function hasAny({ users, left }: UserChanges): boolean {
+  return users.length > 0 || left.length > 0;
 }
 
 function withoutNode(reports: readonly UserReport[], node: NodeId): UserReport[] {
   return reports.filter((report) => report.node !== node);
 }
 
-/** If a user is on several nodes, the state that was set last counts. */
 function latestOf(reports: readonly UserReport[]): PresentUser | null {
   let latest: PresentUser | null = null;
-  for (const { member } of reports) if (latest === null || member.stateAt > latest.stateAt) latest = member;
+  for (const { member } of reports) if (latest === null || takesPrecedence(member, latest)) latest = member;
   return latest;
 }

@@ -1,17 +1,28 @@
 /** Results and events of presence. */
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
 import type { PresentUser } from '../../../wire/peer/presence.js';
+import type { Grants } from '../../delivery/grants.js';
 
 /** The version that an owner names in `track` if it has no report of the node, or needs a complete one. */
 export const NO_REPORT = 0;
 /** The version that a client or a node names if it has no user list, or needs the whole list. */
 export const NO_VERSION = '';
 
+/** Who looks at a channel. The app sees all readers, and clients see only those that use presence there. */
+export type Viewer = 'app' | 'clients';
+
+/** A caller with the app's rights that acts as a user sees what that user would. */
+export function viewerOf({ user, grants }: { readonly user: string; readonly grants: Grants }): Viewer {
+  return grants.isApp === true && user === '' ? 'app' : 'clients';
+}
+
 /** A client's subscription to a channel. */
 export interface ClientReader {
   readonly channel: string;
   /** `gone` once the subscription has ended. */
   readonly state: string;
+  /** The client has subscribed with `presence`, so other clients may see it. */
+  readonly usesPresence: boolean;
   readonly session: {
     /** '' for an anonymous reader. */
     readonly user: string;

@@ -94,7 +94,9 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
   presence: {
     tag: 'Read',
     summary: 'Read presence',
-    paragraphs: ['Returns who is subscribed to the channel at this moment, on all nodes.'],
+    paragraphs: [
+      'Returns who is subscribed to the channel at this moment, on all nodes. A client sees only those who subscribed with `presence`, and a caller with an API key sees all.',
+    ],
   },
   presenceByQuery: {
     tag: 'Read',

@@ -6,6 +6,7 @@ import { frameBytesMaxOf, LIMITS } from '../../../base/limits.js';
 import { publishForbidden } from '../../../core/clients/access/refusal-reason.js';
 import { presenceCost, rateError } from '../../../core/clients/session/request-costs.js';
 import { historyAnswer } from '../../../core/delivery/history/history-answer.js';
+import { viewerOf } from '../../../core/features/presence/types.js';
 import { HistoryMessage, historyJson, readPublishBody } from '../../../wire/client/codec-json.js';
 import type { PublishOutcome } from '../../../wire/messages.js';
 import { historyPlace } from '../../../wire/position/after.js';
@@ -172,7 +173,7 @@ export async function writer(call: Call, context: ChannelCallContext): Promise<v
 }
 
 export async function presence(call: Call, context: ChannelCallContext): Promise<void> {
-  const found = await readPresence(context, await readableChannelOf(call, context));
+  const found = await readPresence(context, await readableChannelOf(call, context), viewerOf(call.access));
   chargeAndSend(call, () => JSON.stringify(found));
   for (const quota of call.quotas) quota.spend(presenceCost(found), 0);
 }

@@ -1,9 +1,9 @@
 /** A node loses many slots to one that has not followed them, and passes on what its app knows. */
 
 import test from 'ava';
+import type { RosterReader } from '../../../../lib/core/features/presence/member-list.js';
 import { type ObserverParts, PresenceObserver } from '../../../../lib/core/features/presence/observer.js';
 import { PresenceBacklog } from '../../../../lib/core/features/presence/presence-backlog.js';
-import type { RosterReader } from '../../../../lib/core/features/presence/roster-view.js';
 import { PRESENCE_TIMES } from '../../../../lib/core/features/presence/times.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
 import { Timers } from '../../../../lib/core/runtime/timers.js';

@@ -7,11 +7,10 @@ import { type RecordingSink, TestCluster, type TestNode } from '../../cluster.js
 
 type Connected = ReturnType<TestCluster['connect']>;
 
-/** Connects a user to this node, without a redirect, and subscribes to `room`; with `presence` also to the list of users. */
-function enter(cluster: TestCluster, node: TestNode, user: string, presence?: PresenceRequest): Connected {
+/** Connects a user to this node, without a redirect, and subscribes to `room`. With null, the client only reads. */
+function enter(cluster: TestCluster, node: TestNode, user: string, presence: PresenceRequest | null = {}): Connected {
   const client = cluster.connect(node, user, { relay: true });
-  const options = presence === undefined ? {} : { presence };
-  client.session.onMessage({ type: 'subscribe', channel: 'room', ...options }, cluster.now);
+  client.session.onMessage({ type: 'subscribe', channel: 'room', ...(presence && { presence }) }, cluster.now);
   return client;
 }
 
@@ -159,7 +158,8 @@ test('of anonymous readers that have moved, their old node keeps one for a momen
   const [leaver, other] = cluster.nodes as [TestNode, TestNode];
   const watcher = enter(cluster, other, 'watcher', {});
   const readers = Array.from({ length: 20 }, () => cluster.connect(leaver, '', { relay: true }));
-  for (const { session } of readers) session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  for (const { session } of readers)
+    session.onMessage({ type: 'subscribe', channel: 'room', presence: {} }, cluster.now);
   cluster.run(500);
   watcher.sink.sent.length = 0;
   for (const reader of readers) {
@@ -234,9 +234,10 @@ test('when the owner of the channel dies, clients see no leave or join of users 
 test('the first list waits for a node that reports its users late', (t) => {
   const cluster = startCluster(3);
   const [owner, slow] = ownerAndOther(cluster);
-  enter(cluster, slow, 'ann');
+  const ann = enter(cluster, slow, 'ann', null);
   cluster.run(200);
   cluster.onOutput = (from) => void Object.assign(cluster, { delayMs: from === slow ? 600 : 1 });
+  ann.session.onMessage({ type: 'subscribe', channel: 'room', presence: {} }, cluster.now);
   const { sink } = enter(cluster, owner, 'bob', {});
   cluster.runUntil(() => sink.ofType('members').length > 0, 5_000);
   expectMembers(t, [sink], ['ann', 'bob']);
@@ -278,14 +279,13 @@ test('many joins reach a client in few messages', (t) => {
   const cluster = startCluster(2);
   const watcher = enter(cluster, cluster.nodes[0]!, 'watcher', {});
   cluster.run(500);
-  const sentBefore = watcher.sink.sent.length;
   for (let i = 0; i < 200; i++) {
     enter(cluster, cluster.nodes[i % 2]!, `u${i}`);
     cluster.run(5);
   }
   cluster.run(200);
   t.is(membersOf(watcher.sink).length, 201);
-  t.true(watcher.sink.sent.length - sentBefore <= 13, 'at most one message every 100 ms');
+  t.true(watcher.sink.ofType('members-changed').length <= 13, 'at most one message every 100 ms');
 });
 
 test('a state that is too large is refused, and a state for a channel that the client does not read is ignored', (t) => {
@@ -296,4 +296,89 @@ test('a state that is too large is refused, and a state for a channel that the c
     client.sink.ofType('error').map(({ error }) => error.code),
     ['too-large'],
   );
+});
+
+test('clients neither see nor count readers that do not use presence, but the app does', (t) => {
+  const cluster = startCluster(3);
+  const appSaw: string[] = [];
+  for (const { core } of cluster.nodes)
+    core.observePresence((event) => void (event.type === 'join' && appSaw.push(event.user)), cluster.now);
+  const watchers = cluster.nodes.map((node) => enter(cluster, node, 'watcher'));
+  cluster.run(500);
+  const sentBefore = watchers.map(({ sink }) => sink.sent.length);
+  const readers = cluster.nodes.flatMap((node, i) =>
+    [`reader${i}`, ''].map((user) => enter(cluster, node, user, null)),
+  );
+  cluster.run(500);
+  const late = enter(cluster, cluster.nodes[1]!, 'watcher');
+  t.like(late.sink.ofType('members'), [{ members: [{ user: 'watcher' }], count: 1, anonymous: 0 }]);
+  for (const reader of readers) leave(cluster, reader);
+  cluster.run(4_000);
+  t.deepEqual(
+    watchers.map(({ sink }) => sink.sent.length),
+    sentBefore,
+  );
+  t.deepEqual(appSaw.sort(), ['reader0', 'reader1', 'reader2', 'watcher']);
+});
+
+test('a client gets only its own list from a node that already has the roster for the app', (t) => {
+  const cluster = startCluster(3);
+  for (const { core } of cluster.nodes) core.observePresence(() => undefined, cluster.now);
+  enter(cluster, cluster.nodes[0]!, 'reader', null);
+  enter(cluster, cluster.nodes[0]!, 'ann');
+  cluster.run(6_000);
+  const watchers = cluster.nodes.map((node) => enter(cluster, node, 'ann'));
+  cluster.run(100);
+  expectMembers(
+    t,
+    watchers.map(({ sink }) => sink),
+    ['ann'],
+  );
+});
+
+for (const [where, other] of [
+  ['the same node', 0],
+  ['another node', 1],
+] as const) {
+  test(`a user with a tab that only reads on ${where} is seen while another tab uses presence, also during its reload`, (t) => {
+    const cluster = startCluster(2);
+    const [node] = cluster.nodes as [TestNode];
+    const { sink } = enter(cluster, node, 'watcher');
+    enter(cluster, cluster.nodes[other]!, 'alice', null);
+    cluster.run(500);
+    const first = enter(cluster, node, 'alice');
+    cluster.run(500);
+    leave(cluster, first);
+    cluster.run(1_000);
+    const second = enter(cluster, node, 'alice');
+    cluster.run(4_000);
+    t.deepEqual([joinsOf(sink), leavesOf(sink)], [['alice'], []]);
+    leave(cluster, second);
+    cluster.run(3_000);
+    t.deepEqual([joinsOf(sink), leavesOf(sink)], [['alice'], ['alice']]);
+  });
+}
+
+test('a client that subscribes again without presence leaves at once', (t) => {
+  const cluster = startCluster(2);
+  const { sink } = enter(cluster, cluster.nodes[0]!, 'watcher');
+  const { session } = enter(cluster, cluster.nodes[1]!, 'alice');
+  cluster.run(500);
+  session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  cluster.run(500);
+  t.deepEqual(leavesOf(sink), ['alice']);
+});
+
+test('a crowd that only reads does not keep the users with presence from being listed', (t) => {
+  const cluster = startCluster(2);
+  const [owner, other] = ownerAndOther(cluster);
+  const { sink } = enter(cluster, other, 'watcher');
+  cluster.run(500);
+  enter(cluster, owner, 'ann');
+  for (let i = 0; i < 3 * LIMITS.presenceListedMax; i++) enter(cluster, owner, `u${i}`, null);
+  cluster.run(20_000);
+  const bob = enter(cluster, other, 'bob');
+  cluster.run(2_000);
+  expectMembers(t, [sink, bob.sink], ['ann', 'bob', 'watcher']);
+  t.deepEqual(joinsOf(sink), ['ann', 'bob']);
 });

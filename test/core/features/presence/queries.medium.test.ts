@@ -11,7 +11,7 @@ function startCluster(): TestCluster {
   const cluster = new TestCluster();
   cluster.startAll(3);
   const { session } = cluster.connect(cluster.nodes[0]!, 'alice', { relay: true });
-  session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  session.onMessage({ type: 'subscribe', channel: 'room', presence: {} }, cluster.now);
   cluster.run(100);
   return cluster;
 }
@@ -41,13 +41,28 @@ for (const [isAnswered, users] of [
   test(`after a long-poll that was ${isAnswered ? 'answered' : 'aborted'}, every node says that ${users} are there`, (t) => {
     const cluster = startCluster();
     const { session } = cluster.connect(cluster.nodes[1]!, 'bob', { relay: true });
-    session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+    session.onMessage({ type: 'subscribe', channel: 'room', presence: {} }, cluster.now);
     session.onClosed(cluster.now, isAnswered);
     for (const node of cluster.nodes) t.is(ask(cluster, node), users);
     cluster.run(TIMEOUTS.goneMs);
     for (const node of cluster.nodes) t.is(ask(cluster, node), 'alice');
   });
 }
+
+test('a query of a client omits users who only read, even between their polls or beside a query of the app', (t) => {
+  const cluster = startCluster();
+  for (const user of ['bob', 'cy']) {
+    const { session } = cluster.connect(cluster.nodes[1]!, user, { relay: true });
+    session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+    if (user === 'cy') session.onClosed(cluster.now, true);
+  }
+  const counts: unknown[] = [];
+  for (const node of cluster.nodes) {
+    node.core.presence('room', 'app', (result) => counts.push(result.ok && result.value.count), cluster.now);
+    t.is(ask(cluster, node), 'alice');
+  }
+  t.deepEqual(counts, [3, 3, 3]);
+});
 
 test('a query that is lost with a link is asked again', (t) => {
   const cluster = startCluster();
@@ -80,7 +95,12 @@ function fillRoom(cluster: TestCluster, from: number, to: number): void {
 }
 
 function askFirstNode(cluster: TestCluster, results: PresenceResult[]): void {
-  cluster.nodes[0]!.core.presence('room', (result) => void (result.ok && results.push(result.value)), cluster.now);
+  cluster.nodes[0]!.core.presence(
+    'room',
+    'app',
+    (result) => void (result.ok && results.push(result.value)),
+    cluster.now,
+  );
 }
 
 test('callers who ask during a query share the next one, which includes the readers that joined before they asked', (t) => {

@@ -1,9 +1,10 @@
 /** How often a node asks an owner that does not answer. A new owner may need seconds to get through its requests. */
 import test from 'ava';
+import { MemberList } from '../../../../lib/core/features/presence/member-list.js';
 import type { PresenceParts } from '../../../../lib/core/features/presence/parts.js';
 import type { PresenceQueries } from '../../../../lib/core/features/presence/presence-queries.js';
-import { RosterView } from '../../../../lib/core/features/presence/roster-view.js';
 import { RosterViews } from '../../../../lib/core/features/presence/roster-views.js';
+import type { Viewer } from '../../../../lib/core/features/presence/types.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
 import type { ServerMessage } from '../../../../lib/wire/messages.js';
@@ -18,8 +19,8 @@ function requestTimes(isObserver: boolean, alsoAt = (_views: RosterViews, _now: 
     placement: { slotOf: () => 0, ownerOf: () => 'owner' },
     send: () => void times.push(slices.now),
   };
-  const views = new RosterViews(parts as unknown as PresenceParts, {} as PresenceQueries);
-  views.watch({ channel: 'room', isObserver, session: { send: () => {} } }, '');
+  const views = new RosterViews(parts as unknown as PresenceParts, {} as Record<Viewer, PresenceQueries>);
+  views.watch({ channel: 'room', isObserver, session: { send: () => {} } }, '', 'app');
   for (let now = 50; now <= 20_000; now += 50) {
     slices.setTime(now);
     Array.from(views.askAgain(now));
@@ -47,8 +48,8 @@ test('a node asks itself again for a channel that comes back from an owner that 
     placement: { slotOf: () => 0, ownerOf: () => owner },
     send: (to: string) => void asked.push(to),
   };
-  const views = new RosterViews(parts as unknown as PresenceParts, {} as PresenceQueries);
-  views.watch({ channel: 'room', isObserver: true, session: { send: () => {} } }, '');
+  const views = new RosterViews(parts as unknown as PresenceParts, {} as Record<Viewer, PresenceQueries>);
+  views.watch({ channel: 'room', isObserver: true, session: { send: () => {} } }, '', 'app');
   const roster = { channel: 'room', version: '1', settled: true, users: [], count: 0, anonymous: 0 };
   views.onMessage('me' as NodeId, { type: 'roster', ...roster });
   for (owner of ['other', 'me']) Array.from(views.askNewOwners());
@@ -56,7 +57,7 @@ test('a node asks itself again for a channel that comes back from an owner that 
 });
 
 test('a reader with an incomplete list gets the complete one, and no change with the same version before it', (t) => {
-  const view = new RosterView('room', { slices: new Slices(() => undefined), waitingBytes: 0 });
+  const view = new MemberList('room', 'app', { slices: new Slices(() => undefined), waitingBytes: 0 });
   const got: string[] = [];
   const send = (m: ServerMessage) => void ('version' in m && got.push(`${m.type} ${m.version}`));
   view.add({ channel: 'room', session: { send } }, 'earlier.9');

@@ -35,6 +35,7 @@ function createRoom() {
   const readers = Array.from({ length: SIZE + 10 }, (_, i) => ({
     channel: 'room',
     state: 'live',
+    usesPresence: true,
     session: { user: i < 10 ? '' : `user${i - 10}`, info: '', isHidden: false, send: () => undefined },
   }));
   const clock = { now: 0 };

@@ -12,7 +12,8 @@ const asApp = { authorization: `Bearer ${apiKey}` };
 test.serial('asking who is in a room counts by the members in the answer', async (t) => {
   refillSteadily(t);
   const node = await startNode(t, { apiKey, userMessageRate: 5 });
-  const members = Array.from({ length: 120 }, (_, i) => new TestSocket(t, `${node.url}/v1/ws?user=u${i}&channel=room`));
+  const members = Array.from({ length: 120 }, (_, i) => new TestSocket(t, `${node.url}/v1/ws?user=u${i}`));
+  for (const member of members) (await member.opened()).send({ type: 'subscribe', channel: 'room', presence: true });
   for (const member of members) await member.waitFor('subscribed', 2);
   // a user may send ten messages at once, and each answer counts as seven
   const alice = new TestSocket(t, `${node.url}/v1/ws?user=alice`);

@@ -1,10 +1,35 @@
 /** Presence for clients that use streams or polls without halod's client. */
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
+import type { Node } from '../../../../lib/index.js';
 import { call, startNode, TestSocket, TestStream, until } from '../../running.js';
+
+async function enter(t: ExecutionContext, node: Node, user: string, presence = true): Promise<TestSocket> {
+  const socket = await new TestSocket(t, `${node.url}/v1/ws?user=${user}`).opened();
+  socket.send({ type: 'subscribe', channel: 'room', presence });
+  // to the user's own channel, and to `room`
+  await socket.waitFor('subscribed', 2);
+  return socket;
+}
+
+test('a user who only reads is hidden from clients, but not from the app or a caller with the API key', async (t) => {
+  const apiKey = 'a key that is long enough for a node';
+  const node = await startNode(t, { apiKey });
+  await enter(t, node, 'reader', false);
+  const alice = await enter(t, node, 'alice');
+  t.deepEqual((await alice.waitFor('members')).members, [{ user: 'alice' }]);
+  alice.send({ type: 'presence', ref: 1, channel: 'room' });
+  t.like(await alice.waitFor('presence'), { users: ['alice'], count: 1 });
+  for (const path of ['/v1/presence/room', '/v1/presence/room?user=bob', '/v1/presence?channel=room'])
+    t.deepEqual((await call(node, path)).body.users, ['alice'], path);
+  const headers = { authorization: `Bearer ${apiKey}` };
+  t.deepEqual((await call(node, '/v1/presence/room', { headers })).body.users, ['alice', 'reader']);
+  t.like((await call(node, '/v1/poll?channel=room&presence=1', { headers })).body.presence[0], { count: 2 });
+  t.deepEqual((await node.presence('room')).users, ['alice', 'reader']);
+});
 
 test('a stream with ?presence=1 begins with the present users, followed by changes', async (t) => {
   const node = await startNode(t);
-  await new TestSocket(t, `${node.url}/v1/ws?user=alice&channel=room`).opened();
+  await enter(t, node, 'alice');
   const stream = await TestStream.open(t, `${node.url}/v1/subscribe?channel=room&presence=1`);
   const firstData = async (event: string) => {
     await until(() => stream.events.some((each) => each.event === event), event);
@@ -12,7 +37,7 @@ test('a stream with ?presence=1 begins with the present users, followed by chang
   };
   // the stream itself is the anonymous reader
   t.like(await firstData('members'), { channel: 'room', members: [{ user: 'alice' }], count: 1, anonymous: 1 });
-  await new TestSocket(t, `${node.url}/v1/ws?user=bob&channel=room`).opened();
+  await enter(t, node, 'bob');
   t.like(await firstData('members-changed'), { channel: 'room', joined: [{ user: 'bob' }], left: [], count: 2 });
 });
 
@@ -34,7 +59,7 @@ test('a poll returns the present users, and the next poll waits until they chang
   }
   const waiting = poll({ state, known: answer.presence[0].version }, answer.position);
   await until(() => node.stats.polls === 1);
-  await new TestSocket(t, `${node.url}/v1/ws?user=bob&channel=room`).opened();
+  await enter(t, node, 'bob');
   t.like((await waiting).body.presence[0], { type: 'members-changed', joined: [{ user: 'bob' }] });
 });
 

@@ -355,11 +355,14 @@ test('an expired token gets the error that makes a client fetch a new one, whate
   t.like(client.replies, [{ id: 1, error: { code: 109 } }]);
 });
 
-test('a client that asks for them hears of joins and leaves, also of readers over other protocols', async (t) => {
+test('a client that asks for them hears of joins and leaves of those who use presence, also over other protocols', async (t) => {
   const node = await startCentrifugo(t, { tokenSecret: SECRET });
   const ann = await connected(t, node, await sign());
   await ann.ask({ subscribe: { channel: 'room', join_leave: true } });
-  const bob = new TestSocket(t, `${node.url}/v1/ws?channel=room&token=${await sign({ sub: 'bob', info: 7 })}`);
+  const hidden = await connected(t, node, await sign({ sub: 'hidden' }));
+  await hidden.ask({ subscribe: { channel: 'room' } });
+  const bob = await new TestSocket(t, `${node.url}/v1/ws?token=${await sign({ sub: 'bob', info: 7 })}`).opened();
+  bob.send({ type: 'subscribe', channel: 'room', presence: true });
   await until(() => ann.pushes('join').length === 2, 'two joins');
   t.deepEqual(
     ann.pushes('join').map(({ info }) => [info!.user, info!.conn_info]),

@@ -61,11 +61,11 @@ export function checkCommand(method: string, params: Params, access: Access): vo
 }
 
 async function presence(params: Params, { context }: Caller): Promise<string> {
-  return toJson({ presence: presenceOf(await readPresence(context, params.channel())) });
+  return toJson({ presence: presenceOf(await readPresence(context, params.channel(), 'app')) });
 }
 
 async function presenceStats(params: Params, { context }: Caller): Promise<string> {
-  return toJson(presenceStatsOf(await readPresence(context, params.channel())));
+  return toJson(presenceStatsOf(await readPresence(context, params.channel(), 'app')));
 }
 
 async function history(params: Params, { context }: Caller): Promise<string> {

@@ -246,13 +246,13 @@ same('presence, join and leave', async (server, channel) => {
   const alice = await subscribed(server, 'alice', channel, { join_leave: true });
   await alice.push();
   const bob = await server.connect('bob', { info: { name: 'Bob' } });
-  await bob.send('subscribe', { channel });
+  await bob.send('subscribe', { channel, join_leave: true });
   await alice.push();
   for (const method of ['presence', 'presence_stats']) {
     await alice.send(method, { channel });
     await server.api(method, { channel });
   }
-  const carol = await subscribed(server, 'carol', channel);
+  const carol = await subscribed(server, 'carol', channel, { join_leave: true });
   await alice.push();
   await carol.send('unsubscribe', { channel });
   await alice.push();
@@ -260,7 +260,7 @@ same('presence, join and leave', async (server, channel) => {
 
 different('a user with info leaves', 'the event names only the user', async (server, channel) => {
   const bob = await server.connect('bob', { info: { name: 'Bob' } });
-  await bob.send('subscribe', { channel });
+  await bob.send('subscribe', { channel, join_leave: true });
   const alice = await subscribed(server, 'alice', channel, { join_leave: true });
   await alice.push();
   await bob.send('unsubscribe', { channel });
