@@ -65,7 +65,7 @@ export const LIMITS = {
   decisionsPerClient: 1_024,
 
   // revocations
-  /** In the whole cluster. A disconnect or refresh counts for five minutes, any other until older tokens have expired. */
+  /** In the whole cluster. A disconnect, or a refresh without an earlier kick, counts for five minutes, any other until older tokens have expired. */
   revocationsMax: 10_000,
   /** The user, or the id of the token, in a revocation. */
   revokedNameBytesMax: 256,

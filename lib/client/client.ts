@@ -87,6 +87,8 @@ export interface ClientEvents<T = unknown> {
 export interface HookEvents {
   /** The server has added a channel, which the user reads from `after`. */
   chosen: { readonly channel: string; readonly after: After };
+  /** The server may now allow channels that it has refused: it has refreshed the user, or the client was offline. */
+  refreshed: undefined;
 }
 
 const OWN_ID_BYTES = 12;
@@ -122,6 +124,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #ownChannelBuffer: WireMessage<T>[] | undefined;
   /** The `message` listeners have a position in the user's own channel, which a subscription to that channel must not move. */
   #hasOwnPosition: boolean;
+  #wasOffline = false;
   #hasWarnedOfUser = false;
 
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
@@ -165,12 +168,15 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         onSubscribed: (channel, position, recovered) => {
           this.#channels.get(channel)?.onSubscribed({ channel, position, recovered });
           this.emit('subscribed', { channel, position, recovered });
+          // the client may have missed a refresh; by now it has the channels that the server has chosen
+          if (this.#wasOffline && channel === `@${this.user}`) this.#onRefreshed();
           this.#settleReadyWaiters();
         },
         onChosen: (channel, after, formerStart) => {
           if (formerStart) this.#channels.get(channel)?.keepStart(formerStart);
           this.emit('chosen' as never, { channel, after } satisfies HookEvents['chosen'] as never);
         },
+        onRefreshed: () => this.#onRefreshed(),
         onChosenList: (channels) => this.emit('chosenChannels', channels),
         onMembers: (channel, change) => {
           this.#channels.get(channel)?.onMembers(change, this.#core.readers.membersOf(channel)!.presence);
@@ -479,7 +485,13 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     }
     const isReported = this.emit('state', state) || this.#readyWaiters.length > 0;
     if (state.state === 'closed' && state.error && !isReported) warnUnheard(asError(state.error));
+    if (state.state === 'connecting' && this.user !== undefined) this.#wasOffline = true;
     this.#settleReadyWaiters();
+  }
+
+  #onRefreshed(): void {
+    this.#wasOffline = false;
+    this.emit('refreshed' as never, undefined as never);
   }
 
   /** Without this warning, an app's test that "Bob cannot read this channel" could pass only because the client is anonymous. */

@@ -34,6 +34,8 @@ export class PatternSubscription<T = unknown, Value = unknown>
   closed = false;
   /** For the React hooks, during the event `state`: the channels whose values have changed. @internal */
   changedChannels: ReadonlySet<string> | undefined;
+  /** For the hooks: the error that has ended the subscription. @internal */
+  failure: Error | undefined;
   /** Resolves with undefined if the client is closed before the reader's code has loaded. */
   readonly #reader: Promise<PatternReader | undefined>;
 
@@ -47,7 +49,10 @@ export class PatternSubscription<T = unknown, Value = unknown>
     super();
     this.match = match;
     this.#reader = startReader(this, {
-      emit: (event, value) => this.emit(event, value as never),
+      emit: (event, value) => {
+        if (event === 'error') this.failure = value as Error;
+        return this.emit(event, value as never);
+      },
       hasListener: (event) => this.hasListener(event),
     });
   }

@@ -135,6 +135,8 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
    * @internal
    */
   changedKey: string | undefined;
+  /** For the hooks: the error that has ended the subscription. @internal */
+  failure: Error | undefined;
   readonly #dispatcher: Dispatcher<T>;
   /** The position of the oldest message that `history({ before: oldest })` has returned. */
   #scrolledTo: string | undefined;
@@ -339,6 +341,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
   /** `isReported`: the client reports the error to the application, so no warning is needed. @internal */
   end(error: Error | undefined, isReported = false): void {
     if (this.closed) return;
+    this.failure = error;
     this.#positionAtEnd = this.reader.knownPosition;
     this.#resolveWaitForRoom?.();
     this.#dispatcher.end(error, isReported);

@@ -25,7 +25,7 @@ export function completeOptions(
   otherNames: readonly string[] = [],
 ): NodeOptions {
   const complete: Record<string, unknown> = { ...DEFAULTS };
-  const { historyAge, ...others } = given;
+  const { historyAge, recheckEvery, ...others } = given;
   for (const [key, value] of Object.entries(others)) {
     if (value === undefined || (value === null && DEFAULTS[key as keyof NodeOptions] === null)) continue;
     const spec = OPTIONS.find((candidate) => candidate.key === key);
@@ -38,10 +38,11 @@ export function completeOptions(
     if (value === '' && spec.kind.type === 'secrets' && !appIdentifiesClients) continue;
     complete[key] = checkValue(spec, value);
   }
-  if (historyAge !== undefined) {
-    if (given.historyAgeMs !== undefined)
-      throw new OptionError('historyAge', 'historyAge: given twice, also as historyAgeMs');
-    complete['historyAgeMs'] = readValue(OPTIONS.find(({ key }) => key === 'historyAgeMs')!, historyAge, 'historyAge');
+  for (const [name, value] of Object.entries({ historyAge, recheckEvery })) {
+    if (value === undefined) continue;
+    const spec = OPTIONS.find(({ key }) => key === `${name}Ms`)!;
+    if (given[spec.key] !== undefined) throw new OptionError(name, `${name}: given twice, also as ${spec.key}`);
+    complete[spec.key] = readValue(spec, value, name);
   }
   // `acks` must not exceed `copies`, so lower its default if there are fewer copies
   if (given.acks === undefined) complete['acks'] = Math.min(DEFAULTS.acks, complete['copies'] as number);
@@ -85,7 +86,7 @@ function exposedBy({ host, advertise, adminPort, adminHost }: NodeOptions): 'hos
 
 function checkValue(spec: OptionSpec, value: unknown): unknown {
   const { kind, key } = spec;
-  if (kind.type !== 'duration') return readValue(spec, value, key);
+  if (kind.type !== 'duration' || (kind.orNever && value === false)) return readValue(spec, value, key);
   // Durations arrive here in milliseconds, but readValue would take a number without a unit as seconds.
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= kind.minMs && value <= kind.maxMs)
     return value;

@@ -12,8 +12,8 @@ export type OptionKind =
   | { readonly type: 'integer'; readonly min: number; readonly max: number; readonly powerOfTwo?: boolean }
   /** `1048576`, `512KiB`, `1MiB`. */
   | { readonly type: 'bytes'; readonly min: number; readonly max: number }
-  /** Seconds, or with a unit: `500ms`, `30s`, `5m`, `1h`, `2d`. Kept in milliseconds. */
-  | { readonly type: 'duration'; readonly minMs: number; readonly maxMs: number }
+  /** Seconds, or with a unit: `500ms`, `30s`, `5m`, `1h`, `2d`. Kept in milliseconds. With `orNever`, also `false`. */
+  | { readonly type: 'duration'; readonly minMs: number; readonly maxMs: number; readonly orNever?: true }
   | { readonly type: 'choice'; readonly choices: readonly string[] }
   /** A list, or its JSON, see source.ts. It is never printed, because URLs may contain passwords. */
   | { readonly type: 'sources' }

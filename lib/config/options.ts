@@ -147,6 +147,11 @@ export interface NodeOptions {
   readonly authUrl: string;
   /** Whether `authUrl` is also asked which channels each user is subscribed to. Default: `false`. */
   readonly authSubscriptions: boolean;
+  /**
+   * How often the node asks `authenticate`, `authorize` and `subscriptions`, or the auth URL, again about each connected
+   * client. `false` means never. Default: 15 minutes.
+   */
+  readonly recheckEveryMs: number | false;
   /** The URL at which your app accepts, changes or refuses each message of a client. */
   readonly publishUrl: string;
   /** Maximum lifetime of a token, from issue to expiry. */
@@ -254,6 +259,8 @@ export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync' | 'anonymous' 
 export type GivenOptions = Partial<AllOptions> & {
   /** Instead of `historyAgeMs`, as in `channels`: seconds, or a text such as `1h`. */
   readonly historyAge?: number | string;
+  /** Instead of `recheckEveryMs`: seconds, a text such as `5m`, or `false` for never. */
+  readonly recheckEvery?: number | string | false;
 };
 
 /** An option whose default has the type of its field in `NodeOptions`. */

@@ -1,5 +1,5 @@
 /** Options that decide who may do what. */
-import { duration, flag, KiB, option, SECOND, secrets, text, YEAR } from './kinds.js';
+import { DAY, duration, flag, KiB, option, SECOND, secrets, text, YEAR } from './kinds.js';
 
 export const SECURITY_OPTIONS = [
   option('clusterSecret', {
@@ -64,6 +64,11 @@ export const SECURITY_OPTIONS = [
     kind: flag,
     default: false,
     help: 'also ask --auth-url which channels each user is subscribed to',
+  }),
+  option('recheckEveryMs', {
+    kind: { type: 'duration', minMs: 100, maxMs: 7 * DAY, orNever: true },
+    default: 15 * 60 * SECOND,
+    help: 'how often your app is asked again about each connected client; false for never',
   }),
   option('publishUrl', {
     placeholder: 'URL',

@@ -60,6 +60,7 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       return n !== undefined && n >= kind.min && n <= kind.max ? n : fail();
     }
     case 'duration': {
+      if (kind.orNever && (raw === false || raw === 'false')) return false;
       if (typeof raw === 'string' && /\d\s*M(?![a-zA-Z])/.test(raw))
         return fail('clear: write 1m for a minute, or 30d for a month');
       const ms = readDuration(raw);
@@ -131,7 +132,7 @@ function describeKind(kind: OptionKind): string {
     case 'bytes':
       return `a size from ${formatBytes(kind.min)} to ${formatBytes(kind.max)}`;
     case 'duration':
-      return `a time from ${formatDuration(kind.minMs)} to ${formatDuration(kind.maxMs)}`;
+      return `a time from ${formatDuration(kind.minMs)} to ${formatDuration(kind.maxMs)}${kind.orNever ? ', or false for never' : ''}`;
     case 'choice':
       return `one of ${kind.choices.join(', ')}`;
     case 'text':

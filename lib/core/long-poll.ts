@@ -53,6 +53,7 @@ export interface LongPollPorts<M> {
 
 /** A poll with several channels first reads only about this many messages in all, because each may be large. */
 const FIRST_READS_MESSAGES = 64;
+const ASK_AGAIN = new HalodError('unavailable', 'the application has to be asked again; try again').toBody();
 const DISCARDING_SINK: SessionSink = { entry() {}, send() {}, close() {} };
 
 export class LongPoll<M> implements SessionSink {
@@ -78,6 +79,8 @@ export class LongPoll<M> implements SessionSink {
   #isCatchingUp = false;
   #isFinishScheduled = false;
   #isFinished = false;
+  /** Called once the poll has finished; null until a refresh waits for that. */
+  #onRefreshed: (() => void)[] | null = null;
 
   constructor(request: LongPollRequest, ports: LongPollPorts<M>) {
     this.#request = request;
@@ -107,6 +110,7 @@ export class LongPoll<M> implements SessionSink {
       gaps: unlessEmpty(this.gaps),
       presence: unlessEmpty(this.presence),
       ended: unlessEmpty(this.#ended.filter((channel) => !this.#hasNewsOf(channel))),
+      refreshed: this.#ports.core.permissions.refreshVersionFor(this.#request),
       ...this.#fallbacks,
     };
     return `{"messages":[${this.messages.join(',')}],${JSON.stringify(rest).slice(1)}`;
@@ -162,12 +166,21 @@ export class LongPoll<M> implements SessionSink {
         // a poll that is catching up has no session, which a revocation would close
         const revoked = core.permissions.refusalOf(this.#request);
         if (revoked !== null) return this.finish(revoked.toBody());
+        if (this.#request.grants.decisions?.isOutdated) return this.#finishWithoutMessages(results);
         const refused = positions.channels.find((each) => !core.permissions.maySubscribe(this.#request, each));
         if (refused === undefined) then();
         else this.finish(core.permissions.refuseReading(this.#request, refused).toBody());
       };
       core.history(channel, from, limit, onResult, now(), { isCatchingUp: true });
     }
+  }
+
+  /** The user was refreshed during the reads, so the app must authorize the next poll, which gets these messages. */
+  #finishWithoutMessages(results: ReadonlyMap<string, HistoryResult>): void {
+    const { positions } = this.#request;
+    for (const [channel, { entries, position, gapReason }] of results)
+      if (entries.length === 0 && gapReason === undefined) positions.set(channel, formatPosition(position));
+    this.finish(positions.isComplete ? null : ASK_AGAIN);
   }
 
   #onCaughtUp(): void {
@@ -290,6 +303,7 @@ export class LongPoll<M> implements SessionSink {
         return;
       case 'redirect':
       case 'subscriptions':
+      case 'refreshed':
       case 'unsubscribed':
       case 'message':
       case 'published':
@@ -320,7 +334,9 @@ export class LongPoll<M> implements SessionSink {
   }
 
   /** The app must authorize the client again. Ending this poll is enough, because each poll is authorized. */
-  refresh(): void {
+  refresh(done = (): void => {}): void {
+    if (this.#isFinished) return done();
+    this.#onRefreshed = [...(this.#onRefreshed ?? []), done];
     this.#finishSoon();
   }
 
@@ -350,6 +366,7 @@ export class LongPoll<M> implements SessionSink {
     for (const entry of heldValues?.release((channel) => this.#request.positions.positionOf(channel)) ?? [])
       this.messages.push(this.#ports.render(entry));
     this.#ports.onFinished(error);
+    for (const done of this.#onRefreshed ?? []) done();
   }
 
   /** `pollsAgain`: the client is still there, and gets no error. */

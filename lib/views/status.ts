@@ -6,7 +6,8 @@ import type { Client, HalodError } from '../client/index.js';
 export interface ViewStatus {
   /**
    * `connecting` at first and after a lost connection, and `connected` while messages arrive. `closed` means that
-   * nothing more follows, because the channel has ended or because of `error`.
+   * nothing more follows, because the channel has ended or because of `error`. After `forbidden`, the hook tries again
+   * when your server calls `refresh`, and after a reconnect.
    */
   readonly status: 'connecting' | 'connected' | 'closed';
   /** Why the hook is not connected, in words for a developer. */
@@ -19,9 +20,10 @@ export interface ViewStatus {
 export interface ViewedSubscription {
   readonly channel?: string;
   readonly closed?: boolean;
+  readonly failure?: Error | undefined;
   readonly position: string | undefined;
   on(event: 'error', listener: (error: Error) => void): this;
-  on(event: 'close', listener: () => void): this;
+  on(event: 'subscribed' | 'close', listener: () => void): this;
   close(): void;
 }
 
@@ -38,27 +40,22 @@ const RETRY_MS = 250;
  * a chat with many finished answers needs each answer's channel only for a moment.
  *
  * If the subscription has closed and the server then chooses its channel, `subscribe` is called again with the chosen start.
+ * A refused one is also tried again after a `refresh`, and after a reconnect, because the client may have missed one.
  */
 export function subscribeWhenPossible(
   subscribe: (chosenStart?: string) => [Client, ViewedSubscription],
   report: (status: ViewStatus) => void,
 ): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let events: Emitter<HookEvents> | undefined;
-  let subscription: ViewedSubscription | undefined;
-  const onChosen = ({ channel, after }: HookEvents['chosen']): void => {
-    if (subscription?.closed && subscription.channel === channel) attempt(after);
-  };
+  let stopWatching: (() => void) | undefined;
   const stop = (): void => {
     clearTimeout(timer);
-    events?.off('chosen', onChosen);
+    stopWatching?.();
   };
   const attempt = (chosenStart?: string): void => {
     stop();
     try {
-      const [client, opened] = subscribe(chosenStart);
-      subscription = opened;
-      events = (client as unknown as Emitter<HookEvents>).on('chosen', onChosen);
+      stopWatching = watchAccess(...subscribe(chosenStart), attempt);
     } catch (thrown) {
       const error = thrown as HalodError;
       if (error.code !== 'too-many') return report({ status: 'closed', reason: error.message, error });
@@ -68,6 +65,38 @@ export function subscribeWhenPossible(
   };
   attempt();
   return stop;
+}
+
+/** Calls `reopen` when the subscription has closed and the server may allow it now, until the returned function is called. */
+function watchAccess(
+  client: Client,
+  subscription: ViewedSubscription,
+  reopen: (chosenStart?: string) => void,
+): () => void {
+  const events = client as unknown as Emitter<HookEvents>;
+  let phase: 'starting' | 'refreshed' | 'started' | 'stopped' = 'starting';
+  const reopenIfRefused = (): void => {
+    const isRefused = (subscription.failure as HalodError | undefined)?.code === 'forbidden';
+    if (isRefused && phase !== 'stopped' && client.state.state !== 'closed') reopen();
+  };
+  const onChosen = ({ channel, after }: HookEvents['chosen']): void => {
+    if (subscription.closed && subscription.channel === channel) reopen(after);
+  };
+  const onRefreshed = (): void => {
+    if (phase === 'starting') phase = 'refreshed';
+    reopenIfRefused();
+  };
+  subscription
+    .on('subscribed', () => {
+      if (phase !== 'stopped') phase = 'started';
+    })
+    // a refusal that was on its way may be older than the refresh
+    .on('close', () => phase === 'refreshed' && reopenIfRefused());
+  events.on('chosen', onChosen).on('refreshed', onRefreshed);
+  return () => {
+    phase = 'stopped';
+    events.off('chosen', onChosen).off('refreshed', onRefreshed);
+  };
 }
 
 /** Reports each status but `connected`, which depends on what the hook has to load. */

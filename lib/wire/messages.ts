@@ -224,6 +224,8 @@ export type ServerMessage =
       limit: number;
       error?: ErrorBody;
     }
+  /** The app has refreshed the user, so a refused channel may be allowed now. `version` grows with each refresh. */
+  | { type: 'refreshed'; version: number }
   | ({ type: 'message' } & WireMessage)
   /** Sent instead of missing messages; `position` is after them. After a gap, the `seq` of each publisher may jump. */
   | { type: 'gap'; channel: string; reason: GapReason; position: string }

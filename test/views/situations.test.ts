@@ -258,6 +258,55 @@ const SITUATIONS: Record<string, (t: ExecutionContext, open: Open, library: UiLi
     t.deepEqual(heard, ['2', '4']);
   },
 
+  async 'hooks that were refused or kicked reopen when a refresh allows their channel'(_, open) {
+    let [isMember, mayUsePattern] = [false, false];
+    const heard: unknown[] = [];
+    const hear = ({ data }: Message): number => heard.push(data);
+    const calls = [
+      people('a', { mood: '!' }),
+      list('a', { last: 1 }),
+      keys('a'),
+      keys({ match: 'a*' }),
+      listener('a', hear),
+    ];
+    const page = await open([], {
+      authorize: (_who, _action, _channel, pattern) => (pattern ? mayUsePattern : isMember),
+    });
+    const endWaitForPage = () => page.node.publish('another', 1);
+    await page.node.publish('a', 'v', { key: 'k' });
+    for (const transport of ['websocket', 'sse', 'poll'] as const) {
+      [isMember, mayUsePattern] = [false, false];
+      await page.node.publish('a', 'x');
+      await page.change({ calls, login: transport, options: { url: page.node.url, transports: [transport] } });
+      await page.shows('[] error / closed / closed / closed / listening');
+      const invite = async (): Promise<void> => {
+        [isMember, mayUsePattern] = [true, true];
+        await page.node.refresh(transport);
+        await endWaitForPage();
+        await page.shows(`[${transport}!] / connected x / connected k / connected a / listening`);
+        await page.node.publish('a', transport, { keep: false });
+        await until(() => heard.splice(0).includes(transport), 'the listener');
+      };
+      await invite();
+      isMember = false;
+      await page.node.kick(transport, 'a');
+      await endWaitForPage();
+      await page.shows('[] error / closed x / closed k / connected / listening');
+      await invite();
+    }
+  },
+
+  async 'a refused hook tries again after a reconnect, because it may have missed a refresh'(t, open) {
+    let [isMember, role] = [false, 'guest'];
+    const authenticate = () => ({ user: 'alice', info: { role } });
+    const page = await open([list('a')], { authenticate, authorize: () => isMember, recheckEvery: '100ms' });
+    await page.shows('closed');
+    // a new `info` makes the client reconnect
+    [isMember, role] = [true, 'member'];
+    await page.shows('connected');
+    t.is(result.error, undefined);
+  },
+
   async 'a page shows each chosen channel, and a change of rooms is not an error'(t, open) {
     let rooms: string[] = [];
     const each = (room: string) => [

@@ -33,7 +33,7 @@ function changedIn(options: Partial<NodeOptions>): typeof OPTIONS {
 
 function textOf({ type }: OptionKind, value: unknown): string {
   if (type === 'bytes') return formatBytes(value as number);
-  if (type === 'duration') return formatDuration(value as number);
+  if (type === 'duration' && value !== false) return formatDuration(value as number);
   return type === 'channels' ? JSON.stringify(value) : String(value);
 }
 
@@ -50,8 +50,10 @@ export function addOneHints(options: NodeOptions): string[] {
   const omitted = changedIn(options).filter(({ key }) => !(key in repeated) && !NOT_INHERITED.includes(key));
   const same: string[] = [];
   const own: string[] = [];
-  for (const { key, name } of omitted)
-    (PER_NODE.includes(key) ? own : same).push(options[key] === false ? `--no-${name}` : `--${name}`);
+  for (const { key, name, kind } of omitted)
+    (PER_NODE.includes(key) ? own : same).push(
+      kind.type === 'flag' && options[key] === false ? `--no-${name}` : `--${name}`,
+    );
   const hints: string[] = [];
   if (same.length > 0) hints.push(`also give it the same ${same.join(', ')}`);
   if (own.length > 0) hints.push(`also give it its own ${own.join(', ')}`);

@@ -22,6 +22,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
   readonly #ports: ClientPorts;
   readonly #options: ClientCoreOptions;
   readonly #queries: PendingQueries;
+  #refreshVersion = 0;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, restored?: ExportedState) {
     super('client', options, ports, PUBLISH_LIMITS);
@@ -145,6 +146,10 @@ export class ClientCore extends BaseCore implements ManagedCore {
         return this.readers.onSubscribed(c, m, now);
       case 'subscriptions':
         return this.readers.onChosen(c, m);
+      case 'refreshed':
+        if (m.version <= this.#refreshVersion) return;
+        this.#refreshVersion = m.version;
+        return this.#ports.onRefreshed?.();
       case 'position':
         return this.readers.onPosition(c, m);
       case 'gap':

@@ -71,6 +71,8 @@ export interface ClientPorts extends ConnectionPorts {
   onSubscribed(channel: string, position: string, recovered: boolean): void;
   /** The server has added a channel at `after`. If that has moved its reader, the application had asked for `formerStart`. */
   onChosen?(channel: string, after: After, formerStart: After | undefined): void;
+  /** The server has refreshed the user's access. */
+  onRefreshed?(): void;
   /** The list of the channels that the server has chosen has changed, or is known for the first time. */
   onChosenList?(channels: readonly string[]): void;
   /** The channel's members have changed, or are known for the first time. */

@@ -93,6 +93,8 @@ export class HttpReader {
   #heardAt = 0;
   /** Identifies the channels that the server has chosen. A node with other ones sends those instead, with the status 202. */
   #chosenDigest = '';
+  /** `refreshed` of the last poll's answer. */
+  #refreshed: number | undefined;
 
   constructor(host: ReaderHost, context: TransportContext, usesStreams: boolean) {
     this.#host = host;
@@ -245,6 +247,10 @@ export class HttpReader {
     this.#heardAt = performance.now();
     this.#host.onReading(response);
     const asked = new Map(batch);
+    // the hooks need newly chosen channels before they hear of a refresh, so another poll asks for those first
+    if (answer.refreshed !== this.#refreshed && this.#chosenDigest) this.restart();
+    else if (answer.refreshed) this.#host.deliver({ type: 'refreshed', version: answer.refreshed });
+    this.#refreshed = answer.refreshed;
     for (const message of messagesOf(answer, starts, this.#withOwnChannel(batch)))
       this.#deliver(message, asked, 'poll');
     return answer.messages.length;

@@ -21,6 +21,7 @@ export interface PollAnswer {
   readonly gaps?: readonly { readonly channel: string; readonly reason: GapReason }[];
   /** Channels that have ended, if the client already has all their messages. */
   readonly ended?: readonly string[];
+  readonly refreshed?: number;
   readonly next?: readonly string[];
   readonly spreadMs: number;
 }

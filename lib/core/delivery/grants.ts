@@ -39,8 +39,8 @@ export type Action = 'subscribe' | 'publish';
 export interface Decisions {
   /** When the node asked and the app allowed this, in milliseconds since 1970; undefined if it has not allowed it. */
   allowedAt(action: Action, channel: string): number | undefined;
-  /** The earliest `allowedAt` of all channels; Infinity if there is none. */
-  readonly firstAskedAt: number;
+  /** The user was refreshed since, and nothing has begun to ask the app again. */
+  readonly isOutdated: boolean;
 }
 
 export const ALL_GRANTS: Grants = { subscribe: 'all', publish: 'all', expiresAt: Number.POSITIVE_INFINITY };

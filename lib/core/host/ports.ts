@@ -24,12 +24,18 @@ export interface DrainProgress {
 
 /** The app's answer about who a client is. */
 export interface LoginGrant {
-  /** Why the client must not go on after a `reauthenticate`; null if it may. */
+  /** Why the client must not go on after a `reauthenticate` or a recheck; null if it may. */
   readonly refusal: HalodError | null;
 }
 
+/** A connection, a poll or a socket. */
+export interface Refreshable {
+  /** Asks the app again about everything that it has allowed this client. Calls `done` once the answers are in effect. */
+  refresh(done?: () => void): void;
+}
+
 /** A byte stream between a client and an address in the option `sockets`. Such a client has no session. */
-export interface OpenSocket {
+export interface OpenSocket extends Refreshable {
   readonly user: string;
   readonly login?: LoginGrant | undefined;
   /** Closes the socket if its client has lost access. */
@@ -43,8 +49,8 @@ export interface NodePorts {
   readonly commits?: CommitWatcher;
   /** The list of revocations has changed, and should be stored. */
   revocationsChanged?(): void;
-  /** Present if the app chooses its users' channels. Calls `done`, in a later step, once their clients have the new ones. */
-  readonly chooseAgain?: ((users: readonly string[], done: () => void) => void) | undefined;
+  /** Asks the app again about the user's channels and these clients. Calls `done`, in a later step, once it has answered. */
+  readonly refresh?: (user: string, clients: readonly Refreshable[], done: () => void) => void;
   /** Asks the app again about these logins of the user. Calls `done`, in a later step, once each is confirmed or refused. */
   readonly reauthenticate?: (user: string, logins: readonly LoginGrant[], done: () => void) => void;
   /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */

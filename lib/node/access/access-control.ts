@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
-import type { LoginGrant } from '../../core/host/ports.js';
+import type { LoginGrant, Refreshable } from '../../core/host/ports.js';
 import type { Identity } from '../peers/identity.js';
 import { append } from '../process/core-queries.js';
 import type { Stats } from '../process/stats.js';
@@ -14,6 +14,7 @@ import { HookCalls } from './auth/hook-calls.js';
 import type { AppCallbacks } from './auth/hooks.js';
 import { Origins } from './auth/origin.js';
 import { PublishHook } from './auth/publish-hook.js';
+import { RecheckSchedule } from './auth/recheck-schedule.js';
 import { Revoker, type RevokerPorts } from './auth/revoker.js';
 import { TokenExpiry } from './auth/token-expiry.js';
 import { Choices } from './chosen/choices.js';
@@ -25,6 +26,7 @@ type AccessControlPorts = RevokerPorts & { readonly stats: Stats; readonly isEmb
 
 interface AccessParts {
   readonly hookCalls: HookCalls;
+  readonly rechecks: RecheckSchedule;
   readonly expiry: TokenExpiry;
   readonly authorizer: Authorizer;
   readonly publishHook: PublishHook;
@@ -53,9 +55,10 @@ export class AccessControl {
     this.#service = service;
     const callbacks = service === undefined ? appCallbacks : { ...service, ...appCallbacks };
     const chooser = service && options.authSubscriptions && !appCallbacks.subscriptions ? service : appCallbacks;
-    this.choices = new Choices(chooser, options.clientChannels, ports);
     const hookCalls = new HookCalls(ports.now, warn);
     this.hookCalls = hookCalls;
+    const rechecks = new RecheckSchedule(options.recheckEveryMs, hookCalls);
+    this.choices = new Choices(chooser, options.clientChannels, { ...ports, rechecks });
     const addressOf = (request: IncomingMessage): string => quotas.addressOf(request);
     const authorizer = new Authorizer(callbacks, { warn, permissions, hookCalls, addressOf });
     const expiry = new TokenExpiry(() => core().slices);
@@ -69,7 +72,7 @@ export class AccessControl {
     });
     const quotas = new Quotas(options, { ...ports, userLog });
     const mistakes = new ClientMistakes(stats, warn);
-    this.#parts = { hookCalls, expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
+    this.#parts = { hookCalls, rechecks, expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
     this.revoker = new Revoker(ports);
   }
 
@@ -83,6 +86,12 @@ export class AccessControl {
   reauthenticate(user: string, logins: readonly LoginGrant[]): Promise<void> {
     this.#service?.forgetIdentitiesOf(user);
     return this.#parts.authorizer.logins.onLogout(user, logins);
+  }
+
+  /** Resolves once the app has answered about the user's channels and about each of these clients. */
+  async refresh(user: string, clients: readonly Refreshable[]): Promise<void> {
+    const refreshed = clients.map((client) => new Promise<void>((done) => client.refresh(done)));
+    await Promise.all([this.choices.refresh(user), ...refreshed]);
   }
 
   refuseClients(): void {

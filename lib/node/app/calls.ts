@@ -411,7 +411,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /**
    * Asks `subscriptions` and `authorize` again about a user, on all nodes. Adds the newly chosen channels, and ends the
-   * subscriptions that are no longer chosen or allowed.
+   * subscriptions that are no longer chosen or allowed. Once it resolves with `missing: 0`, the answers are in effect.
+   * While your app fails, the user keeps its access, and the nodes keep asking.
    */
   async refresh(user: string): Promise<RevocationResult> {
     await this.#ready;

@@ -115,16 +115,14 @@ export class CoreRun {
   #corePorts(): NodePorts {
     const { node, stats, log, warnings, scheduler, usage, boundary, listeners, writes, trend, starter } = this.#parts;
     const { accessControl } = this.#parts;
-    const { choices, revoker } = accessControl;
+    const { revoker } = accessControl;
     const { identity, url, disk, context } = this.opened;
     return {
       random: this.#parts.random,
       ...disk.ports,
       commits: this.#parts.unreached,
       revocationsChanged: () => revoker.onChange(),
-      chooseAgain: choices.isEnabled
-        ? (users, done) => choices.refresh(users, () => this.#ports.step(done))
-        : undefined,
+      refresh: (user, clients, done) => void accessControl.refresh(user, clients).then(() => this.#ports.step(done)),
       reauthenticate: (user, logins, done) =>
         void accessControl.reauthenticate(user, logins).then(() => this.#ports.step(done)),
       openSockets: () => listeners.sockets?.tunnels,

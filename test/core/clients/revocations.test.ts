@@ -137,7 +137,7 @@ test('many sockets are checked over several turns, and the answer comes after th
   cluster.startAll(2);
   const { sockets, core } = cluster.nodes[1]!;
   for (let i = 0; i < 2_000; i++) {
-    const socket = { user: '', enforce: () => void sockets.delete(socket) };
+    const socket = { user: '', enforce: () => void sockets.delete(socket), refresh() {} };
     sockets.add(socket);
   }
   const open = [sockets.size];

@@ -5,7 +5,7 @@
 import { CLOSE } from '../../../base/errors.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
 import type { BaseParts } from '../../host/base-parts.js';
-import type { LoginGrant } from '../../host/ports.js';
+import type { LoginGrant, OpenSocket, Refreshable } from '../../host/ports.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { Session } from '../session/session.js';
 import type { Permissions } from './permissions.js';
@@ -16,12 +16,9 @@ export interface EnforcementParts extends BaseParts {
   readonly sessions: { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
 }
 
-/** `refresh`: the app is asked again about the client. `check`: the client loses what it may no longer do. */
-type Effect = 'refresh' | 'check';
-
 interface Pass {
-  /** What the pass does to every session. It checks the sockets even if this is empty. */
-  readonly effects: Set<Effect>;
+  /** The pass checks the sockets in any case. */
+  checksSessions: boolean;
   readonly onDone: (() => void)[];
 }
 
@@ -38,12 +35,13 @@ export class Enforcement {
   }
 
   enforce(revocations: readonly Revocation[]): void {
-    const next: Pass = this.#next ?? { effects: new Set(), onDone: [] };
+    const next: Pass = this.#next ?? { checksSessions: false, onDone: [] };
     for (const { kind, subject } of revocations) {
-      const effect = kind === 'refresh' ? 'refresh' : 'check';
+      // a refresh ends nothing until the app has answered
+      if (kind === 'refresh') continue;
       const isForOneUser = kind !== 'token' && subject !== ALL_USERS;
-      if (isForOneUser) for (const session of this.#parts.sessions.ofUser(subject)) this.#apply(effect, session);
-      else next.effects.add(effect);
+      if (isForOneUser) for (const session of this.#parts.sessions.ofUser(subject)) this.#check(session);
+      else next.checksSessions = true;
     }
     this.#next = next;
     this.#run(COST_PER_SHARE);
@@ -51,10 +49,22 @@ export class Enforcement {
 
   /** The logins of the user's sessions and sockets. */
   loginsOf(user: string): LoginGrant[] {
-    const sockets = [...(this.#parts.ports.openSockets?.() ?? [])].filter((socket) => socket.user === user);
-    return [...this.#parts.sessions.ofUser(user).map(({ grants }) => grants), ...sockets].flatMap(
+    return [...this.#parts.sessions.ofUser(user).map(({ grants }) => grants), ...this.#socketsOf(user)].flatMap(
       ({ login }) => login ?? [],
     );
+  }
+
+  /** Announces a refresh to the user's sessions. Returns the sessions' sinks and the sockets, about which to ask the app. */
+  beginRefresh(user: string): Refreshable[] {
+    const sessions = this.#parts.sessions.ofUser(user);
+    // a client with chosen channels is told after it has got the new ones, which have their own starts
+    for (const session of sessions) if (session.grants.chosen === undefined) session.announceRefresh();
+    const sinks: Partial<Refreshable>[] = sessions.map(({ sink }) => sink);
+    return [...sinks.filter((sink): sink is Refreshable => sink.refresh !== undefined), ...this.#socketsOf(user)];
+  }
+
+  #socketsOf(user: string): OpenSocket[] {
+    return [...(this.#parts.ports.openSockets?.() ?? [])].filter((socket) => socket.user === user);
   }
 
   /** Calls back once all revocations so far are enforced, which is usually at once. */
@@ -68,9 +78,7 @@ export class Enforcement {
     while (this.#next !== null) {
       const pass = this.#next;
       [this.#running, this.#next] = [pass, null];
-      for (const session of pass.effects.size > 0 ? this.#parts.sessions.all() : []) {
-        for (const effect of pass.effects) yield this.#apply(effect, session);
-      }
+      for (const session of pass.checksSessions ? this.#parts.sessions.all() : []) yield this.#check(session);
       const sockets = this.#parts.ports.openSockets?.() ?? new Set();
       // a socket that `enforce` closes leaves the set, and has cost a write
       for (const socket of sockets) {
@@ -83,12 +91,8 @@ export class Enforcement {
   }
 
   /** Returns the cost. */
-  #apply(effect: Effect, session: Session): number {
+  #check(session: Session): number {
     if (session.state === 'closed') return COST.item;
-    if (effect === 'refresh') {
-      session.sink.refresh?.();
-      return COST.send;
-    }
     if (closeIfRevoked(session, this.#parts.permissions, this.#parts.slices.now)) return COST.send;
     session.endForbidden();
     return COST.item;

@@ -1,6 +1,7 @@
 /** What a client may do now: what its token and the app allow, minus revocations. */
 import { HalodError } from '../../../base/errors.js';
 import type { ServerMessageOf } from '../../../wire/messages.js';
+import type { Revocation } from '../../../wire/peer/revocations.js';
 import { type Action, accountOf, mayPublish, maySubscribe } from '../../delivery/grants.js';
 import { whyRefused } from './refusal-reason.js';
 import type { ClientAccess, Revocations } from './revocations.js';
@@ -63,9 +64,14 @@ export class Permissions {
     return mayPublish(client.grants, client.user, channel) && this.#isAllowedByApp(client, 'publish', channel);
   }
 
-  /** Whether the app decided about this client before the last `refresh` of its user, so that it must be asked again. */
-  hasOutdatedDecisions({ user, grants }: ClientAccess): boolean {
-    return grants.decisions !== undefined && grants.decisions.firstAskedAt <= this.#revocations.refreshedAt(user);
+  lastRefreshOf(user: string): Revocation | undefined {
+    return this.#revocations.lastRefreshOf(user);
+  }
+
+  /** Identifies the user's last refresh; undefined if there was none since the client first connected. */
+  refreshVersionFor({ user, firstConnectedAt }: ClientAccess): number | undefined {
+    const refresh = this.lastRefreshOf(user);
+    return refresh !== undefined && refresh.before >= firstConnectedAt ? Math.ceil(refresh.version) : undefined;
   }
 
   accessChangedAt({ user }: ClientAccess): number | undefined {

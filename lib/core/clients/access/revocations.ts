@@ -27,7 +27,7 @@ export interface RevocationRequest {
   readonly until?: number;
 }
 
-/** How long a `disconnect` or `refresh` is kept. A node that was cut off for longer misses it. */
+/** How long a `disconnect` is kept, and a `refresh` at least. A node that was cut off for longer misses it. */
 const DISCONNECT_KEPT_MS = 300_000;
 /** Tokens and bans last at most a year. An entry from another node that would be kept for two years is wrong, and is ignored. */
 const KEPT_MS_MAX = 2 * 366 * 86_400_000;
@@ -93,7 +93,11 @@ export class Revocations {
     const earlier = known?.before ?? 0;
     // A future time locks out all users, so the next call may correct it. The tokens that it has revoked so far stay revoked.
     const endsLockout = kind === 'user' && subject === ALL_USERS && reachesIntoFuture(earlier, now);
-    const appliesUpTo = Math.max(endsLockout ? now : earlier, before ?? now);
+    // Patterns yield a channel again if a refresh has followed its kick. So the two must keep their order even within
+    // a millisecond, and the refresh must be kept as long as the kick.
+    const kicks = kind === 'refresh' ? this.all.filter((each) => each.kind === 'kick' && each.subject === subject) : [];
+    const earliest = kind === 'kick' ? this.refreshedAt(subject) : Math.max(0, ...kicks.map((kick) => kick.before + 1));
+    const appliesUpTo = Math.max(endsLockout ? now : earlier, before ?? now, earliest);
     const bannedUntil = until ?? known?.until ?? 0;
     const keptMs = this.#keptMs(kind, subject, appliesUpTo);
     const entry: Revocation = {
@@ -103,7 +107,7 @@ export class Revocations {
       version: Math.max(now, (known?.version ?? 0) + 1),
       before: appliesUpTo,
       until: bannedUntil,
-      expiresAt: Math.max(appliesUpTo + keptMs, bannedUntil),
+      expiresAt: Math.max(appliesUpTo + keptMs, bannedUntil, ...kicks.map((kick) => kick.expiresAt)),
     };
     this.#accessChanges = undefined;
     this.#entries.set(key, entry);
@@ -190,6 +194,10 @@ export class Revocations {
   /** When the app last asked for a `refresh` of the user; `NOT_REVOKED` if none is kept. */
   refreshedAt(user: string): number {
     return this.#appliesUpTo('refresh', user);
+  }
+
+  lastRefreshOf(user: string): Revocation | undefined {
+    return this.#entries.size === 0 ? undefined : this.#entries.get(keyOf('refresh', user));
   }
 
   /** When the user was last kicked or refreshed; undefined if no such entry is kept. */

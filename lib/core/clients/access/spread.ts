@@ -19,7 +19,7 @@ import type { RevocationRequest, Revocations } from './revocations.js';
 
 /** A call to `revoke` is answered after at most `answerMs`. */
 export const REVOKE_TIMES = { answerMs: 1_000, digestMs: 2_000 } as const;
-/** `reauthenticate` also waits for the app. So does a `refresh` with chosen channels, and then for their positions. */
+/** `reauthenticate` also waits for the app. So does `refresh`, and then for the positions of chosen channels. */
 const ASKING_APP_MS = TIMEOUTS.appAnswerMs + TIMEOUTS.readMs;
 /** As `req`: the sender waits for no confirmation. */
 const NO_REQUEST = 0;
@@ -29,8 +29,8 @@ export interface RevocationResult {
   /** The number of nodes that have applied the call, including this one. */
   readonly nodes: number;
   /**
-   * The number of live nodes that have not confirmed the call within a second, or within 15 s for `reauthenticate`,
-   * and for a `refresh` with `subscriptions`. They apply it once they can be reached.
+   * The number of live nodes that have not confirmed the call within a second, or within 15 s for `reauthenticate`
+   * and `refresh`. They apply it once they can be reached. A node confirms a `refresh` only once your app has answered.
    */
   readonly missing: number;
 }
@@ -59,8 +59,8 @@ export class RevocationSpread {
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void): void {
     const entry = this.#parts.revocations.add(request);
     this.#apply([entry]);
-    const { self, directory, ports, requests } = this.#parts;
-    const asksApp = isLogout(entry) || (entry.kind === 'refresh' && ports.chooseAgain !== undefined);
+    const { self, directory, requests } = this.#parts;
+    const asksApp = isLogout(entry) || entry.kind === 'refresh';
     const toAll: PeerRequest<Merged> = {
       send: (to, req) => {
         if (to === self) this.#whenApplied([entry], () => requests.onAnswer(self, { type: 'revocations-merged', req }));
@@ -87,10 +87,10 @@ export class RevocationSpread {
     const onAnswered = (): void => {
       if (--pending === 0) enforcement.whenDone(done);
     };
-    const users = entries.filter(({ kind }) => kind === 'refresh').map(({ subject }) => subject);
-    if (users.length > 0 && ports.chooseAgain !== undefined) {
+    for (const { kind, subject } of entries) {
+      if (kind !== 'refresh' || ports.refresh === undefined) continue;
       pending++;
-      ports.chooseAgain(users, onAnswered);
+      ports.refresh(subject, enforcement.beginRefresh(subject), onAnswered);
     }
     for (const logout of entries.filter(isLogout)) {
       if (ports.reauthenticate === undefined) break;

@@ -179,7 +179,15 @@ export class Session {
   open(now: number): void {
     this.state = 'open';
     this.send(this.#sessions.welcome(this));
+    // the client may have been between two requests, or two nodes
+    this.announceRefresh();
     if (this.user !== '') this.#subscribe(`@${this.user}`, this.#ownAfter, now);
+  }
+
+  /** Tells the client that channels which it was refused may be allowed now. */
+  announceRefresh(): void {
+    const version = this.#parts.permissions.refreshVersionFor(this);
+    if (version !== undefined && this.state !== 'waiting') this.send({ type: 'refreshed', version });
   }
 
   close(code: number, reason: string, now = this.#parts.slices.now): void {

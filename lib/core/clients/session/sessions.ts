@@ -55,7 +55,7 @@ export class Sessions implements SessionHost {
     const session = new Session(this, sink, request);
     if (closeIfRevoked(session, this.parts.permissions, now) || this.#closeIfCutOff(session)) return session;
     // this session missed a `refresh` that came after the app's decisions
-    if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
+    if (session.grants.decisions?.isOutdated) sink.refresh?.();
     // an anonymous client gets its node when it subscribes, or at once if this one is full. An app is exempt: it may never read
     const isPlacedNow = request.user !== '' || (this.parts.balance.isFull && request.grants.isApp !== true);
     if (isPlacedNow && !this.place(session)) return session;

@@ -28,8 +28,8 @@ export interface SessionSink {
   readonly patterns?: readonly string[];
   /** Charges the client's user and address for costly work, counted in messages. */
   charge?(messages: number): void;
-  /** Asks the app again about everything that it has allowed this client. Absent if tokens decide. */
-  refresh?(): void;
+  /** See `Refreshable`. */
+  refresh?(done?: () => void): void;
   /** Receives a text that the app has sent to the connections of this user (../surveys.ts). If it throws, the sender's link is closed. */
   onAppRequest?(text: string): void;
   /** Handles an error while a session that had to wait is admitted, or in its first messages. If absent, it is thrown. */

@@ -10,8 +10,10 @@ import type { ClientAccess } from '../../../core/clients/access/revocations.js';
 import type { Action, Grants } from '../../../core/delivery/grants.js';
 import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../../core/delivery/grants.js';
 import { checkChannel, checkUser } from '../../../wire/names.js';
+import type { Revocation } from '../../../wire/peer/revocations.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
 import { isOutage, RETRY_ADVICE } from './app-errors.js';
+import { askAll } from './ask-each.js';
 import type { HookCaller, HookCalls } from './hook-calls.js';
 import type { AppCallbacks, Authenticate, Authorize, Middleware, Who } from './hooks.js';
 import { headOf, Login, Logins } from './login.js';
@@ -20,25 +22,31 @@ import { type Principal, readInfo } from './tokens.js';
 export interface AuthorizerPorts {
   readonly hookCalls: Pick<HookCalls, 'run'>;
   addressOf(request: IncomingMessage): string;
-  permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;
+  permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'lastRefreshOf'>;
   warn(text: string): void;
 }
 
 export const REFUSED_BY_APP = 'refused by the application';
 
-/** The app gets at most this many questions at a time about one message of a client. */
-const OPEN_QUESTIONS_MAX = 16;
 const GRANTS_CACHE_MS = 5_000;
 const CACHED_GRANTS_MAX = 10_000;
 
+interface CachedGrants {
+  readonly grants: Grants;
+  readonly expiresAt: number;
+  /** A later `refresh` of the user outdates the grants. */
+  readonly refresh: Revocation | undefined;
+}
+
 export class Authorizer {
-  readonly logins = new Logins(async (request) => (await this.#askWho(request)).who.user);
+  readonly logins = new Logins((request) => this.#askWho(request));
   readonly #authenticate: Authenticate | undefined;
   readonly #authorize: Authorize | undefined;
   readonly #middleware: Middleware | undefined;
   readonly #ports: AuthorizerPorts;
   /** By the JSON of user and `info`. */
-  readonly #cachedGrants = new Map<string, { readonly grants: Grants; readonly expiresAt: number }>();
+  readonly #cachedGrants = new Map<string, CachedGrants>();
+  readonly #lastRefreshOf = (user: string): Revocation | undefined => this.#ports.permissions().lastRefreshOf(user);
 
   constructor({ use, authenticate, authorize }: AppCallbacks, ports: AuthorizerPorts) {
     this.#authenticate = authenticate;
@@ -66,7 +74,7 @@ export class Authorizer {
     );
     const { user } = who;
     const grants = this.#grantsOf(who, request);
-    if (user === '') return { user, grants, info, keyId: '' };
+    if (user === '' && info === '') return { user, grants, info, keyId: '' };
     const login = new Login(this.logins, user, head, askedAt);
     // the user may have logged out while the app was being asked
     await login.confirm();
@@ -129,14 +137,17 @@ export class Authorizer {
   #cachedGrantsOf(who: Who): Grants {
     const key = JSON.stringify(who);
     const cached = this.#cachedGrants.get(key);
-    if (cached !== undefined && performance.now() < cached.expiresAt) {
-      // a `refresh` of the user outdates the decisions; that check ignores `firstConnectedAt`
-      const client = { user: who.user, grants: cached.grants, firstConnectedAt: 0 };
-      if (!this.#ports.permissions().hasOutdatedDecisions(client)) return cached.grants;
-    }
+    const refresh = this.#lastRefreshOf(who.user);
+    if (cached !== undefined && performance.now() < cached.expiresAt && cached.refresh === refresh)
+      return cached.grants;
     const grants = this.createGrants(who);
     this.#cachedGrants.delete(key);
-    remember(this.#cachedGrants, key, { grants, expiresAt: performance.now() + GRANTS_CACHE_MS }, CACHED_GRANTS_MAX);
+    remember(
+      this.#cachedGrants,
+      key,
+      { grants, refresh, expiresAt: performance.now() + GRANTS_CACHE_MS },
+      CACHED_GRANTS_MAX,
+    );
     return grants;
   }
 
@@ -147,12 +158,10 @@ export class Authorizer {
   createGrants(who: Who): Grants {
     const authorize = this.#authorize;
     if (authorize === undefined) return { ...ALL_GRANTS, subscribe: ['*'], publish: who.user === '' ? [] : ['*'] };
-    return { ...ALL_GRANTS, decisions: new AppDecisions(who, { authorize, warn: this.#ports.warn }) };
-  }
-
-  /** Asks again about a client's subscriptions. Calls `done` when the app has answered. */
-  refresh({ grants: { decisions } }: ClientAccess, done: () => void): void {
-    if (decisions instanceof AppDecisions) void decisions.refresh().then(done);
+    return {
+      ...ALL_GRANTS,
+      decisions: new AppDecisions(who, { authorize, lastRefreshOf: this.#lastRefreshOf, warn: this.#ports.warn }),
+    };
   }
 
   /** Resolves once the app has decided about all channels; null if there is nothing to ask. */
@@ -172,7 +181,7 @@ export class Authorizer {
       (channel) => !isForApps(channel) && (action === 'publish' || !channel.startsWith('@')),
     );
     if (toAsk.length === 0) return null;
-    return askAll(toAsk, (channel) => decisions.ask(action, channel));
+    return askAll(toAsk, (channel) => decisions.ask(action, channel)).then(() => decisions.catchUp());
   }
 }
 
@@ -191,16 +200,6 @@ function userNameOf(user: unknown): string {
   const isIdObject = typeof user === 'object' && name !== '' && !name.startsWith('[object ');
   if (isIdObject || typeof user === 'bigint' || Number.isSafeInteger(user)) return checkUser(name);
   throw new Error(`user must be a string or a whole number below 2 ** 53, not ${name.slice(0, 50)}`);
-}
-
-/** Calls `ask` for each channel with limited concurrency, because one request may name a thousand channels. */
-export async function askAll(channels: readonly string[], ask: (channel: string) => Promise<unknown>): Promise<void> {
-  // all calls of `work` take their next channel from the same iterator
-  const remaining = channels.values();
-  const work = async (): Promise<void> => {
-    for (const channel of remaining) await ask(channel);
-  };
-  await Promise.all(Array.from({ length: Math.min(OPEN_QUESTIONS_MAX, channels.length) }, work));
 }
 
 /**

@@ -61,7 +61,7 @@ export interface AskedPattern {
 
 /**
  * Decides whether a client may subscribe to a channel, publish to it, or open a socket. The node asks once for each
- * channel of a connection, and again after `kick` and `refresh`.
+ * channel of a connection, and again after `kick` and `refresh`, and every `recheckEvery`.
  *
  * If you use sockets, declare the parameter as `action: Action`, so that the compiler notices where `socket` is not
  * handled.
@@ -132,7 +132,8 @@ export interface AppCallbacks {
    */
   readonly authorize?: Authorize;
   /**
-   * Returns the channels to which a user is subscribed. The node asks when the user connects, and after `refresh`. The
+   * Returns the channels to which a user is subscribed. The node asks when the user connects, after `refresh`, and every
+   * `recheckEvery`. The
    * user may read them without `authorize`, and gets their messages in the client's event `message`.
    */
   readonly subscriptions?: (who: Who) => readonly string[] | PromiseLike<readonly string[]>;

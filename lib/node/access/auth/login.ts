@@ -1,5 +1,5 @@
 /**
- * What `reauthenticate` needs of the clients that the app has identified: the head of each one's request, with which the
+ * What `reauthenticate` and a recheck need of the clients that the app has identified: the head of each one's request, with which the
  * app can be asked again. Times are this process's own, so a difference between the nodes' clocks does not matter.
  */
 import { IncomingMessage } from 'node:http';
@@ -7,17 +7,27 @@ import { setImmediate } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
+import type { ClientAccess } from '../../../core/clients/access/revocations.js';
 import type { LoginGrant } from '../../../core/host/ports.js';
+import type { Who } from './hooks.js';
 
 type RequestHead = Pick<IncomingMessage, 'socket' | 'method' | 'url' | 'httpVersion' | 'headers'> & {
   readonly originalUrl?: string | undefined;
 };
 
+/** Who the app says that a client is. `info` is the JSON of `who.info`, or '' if there is none. */
+export interface AppIdentity {
+  readonly who: Who;
+  readonly info: string;
+}
+
 const QUESTIONS_MAX = 10;
+const SESSION_ENDED = 'the session has ended';
+const ASK_AGAIN = 'the application has to be asked again; try again';
 
 export class Logins {
-  /** Resolves with the user of the request. @throws HalodError */
-  readonly askApp: (request: IncomingMessage) => Promise<string>;
+  /** @throws HalodError */
+  readonly askApp: (request: IncomingMessage) => Promise<AppIdentity>;
   readonly #loggedOutAt = new Map<string, number>();
   /** Those of the HTTP calls that are being handled. The core does not know these, because most have no session. */
   readonly #ofCalls = new Set<Login>();
@@ -56,6 +66,10 @@ export function headOf(request: RequestHead): RequestHead {
   return { socket, method, url, originalUrl, httpVersion, headers };
 }
 
+export function loginOf({ grants }: Pick<ClientAccess, 'grants'>): Login | undefined {
+  return grants.login as Login | undefined;
+}
+
 export class Login implements LoginGrant {
   readonly user: string;
   readonly #logins: Logins;
@@ -75,7 +89,7 @@ export class Login implements LoginGrant {
   /** A login stays outdated only if its client was still connecting during the logout. */
   get refusal(): HalodError | null {
     if (this.#refusal !== null || !this.#isOutdated) return this.#refusal;
-    return new HalodError('unavailable', 'the application has to be asked again; try again');
+    return new HalodError('unavailable', ASK_AGAIN);
   }
 
   get #isOutdated(): boolean {
@@ -91,13 +105,27 @@ export class Login implements LoginGrant {
     for (let asked = 0; asked < QUESTIONS_MAX && this.#refusal === null && this.#isOutdated; asked++) await this.#ask();
   }
 
+  /**
+   * Asks the app whether the session is still valid. If it is not, `refusal` says so, and the result is undefined.
+   * @throws HalodError if the app does not answer, which changes nothing
+   */
+  async recheck(): Promise<AppIdentity | undefined> {
+    const answer = await this.#logins.askApp(requestWith(this.#head)).catch((error: HalodError) => {
+      if (error.retry) throw error;
+    });
+    if (answer && answer.who.user === this.user) return answer;
+    // only a user's client tries its current cookies after `unauthorized`
+    this.#refusal ??=
+      this.user === '' ? new HalodError('unavailable', ASK_AGAIN) : new HalodError('unauthorized', SESSION_ENDED);
+    return undefined;
+  }
+
+  /** After a logout, the client must not go on unless the app confirms it. */
   async #ask(): Promise<void> {
     this.#askedAt = performance.now();
     // the app may call the core, which may be running
     await setImmediate();
-    const answer = await this.#logins.askApp(requestWith(this.#head)).catch((error: HalodError) => error);
-    if (answer instanceof HalodError && answer.retry) this.#refusal ??= answer;
-    else if (answer !== this.user) this.#refusal ??= new HalodError('unauthorized', 'the session has ended');
+    await this.recheck().catch((error: HalodError) => (this.#refusal ??= error));
   }
 }
 

@@ -8,6 +8,7 @@ import type { ChosenGrants } from '../../../core/delivery/grants.js';
 import type { After, ServerMessageOf } from '../../../wire/messages.js';
 import { hash32 } from '../../../wire/slot.js';
 import type { CoreAccess } from '../../process/core-queries.js';
+import type { InTurn } from '../auth/recheck-schedule.js';
 import { positionAtTime, positionNow } from './first-position.js';
 
 /** A client that is away for less than this, as between two polls or two nodes, reads an added channel from the refresh. */
@@ -40,8 +41,6 @@ export function hasHadList(query: URLSearchParams): boolean {
 export interface ChoiceFollower {
   /** Resolves once the client gets no more messages of the channels that it has lost. It must not reject. */
   onChoice(): void | Promise<void>;
-  /** The app has not answered after a `refresh`, so the client must not go on reading. */
-  onChoiceFailed(error: HalodError): void;
 }
 
 export interface ChoicePorts extends CoreAccess {
@@ -72,8 +71,6 @@ export class Choice implements ChosenGrants {
   #askedAt = 0;
   #refreshedAt = 0;
   #tooMany: HalodError | undefined;
-  /** Set from a failed refresh until the next answer. Nothing is allowed meanwhile. */
-  #failure: HalodError | undefined;
   /** Invariant: the answer to a question never replaces that to a later one. */
   #lastQuestion = 0;
   #lastAnswered = 0;
@@ -86,7 +83,7 @@ export class Choice implements ChosenGrants {
   }
 
   allowedAt(channel: string): number | undefined {
-    return this.#failure === undefined && this.#stays?.has(channel) ? this.#askedAt : undefined;
+    return this.#stays?.has(channel) ? this.#askedAt : undefined;
   }
 
   /** Without the channels from which the user was kicked. */
@@ -112,14 +109,13 @@ export class Choice implements ChosenGrants {
 
   follow(follower: ChoiceFollower): void {
     this.#followers.add(follower);
-    if (this.#failure !== undefined) follower.onChoiceFailed(this.#failure);
   }
 
   unfollow(follower: ChoiceFollower): void {
     if (this.#followers.delete(follower)) this.#keep();
   }
 
-  /** Asks the app for a client that connects. A failure does not affect the user's other clients. @throws HalodError */
+  /** Asks the app for a client that connects or is rechecked. A failure changes nothing. @throws HalodError */
   ask(firstConnectedAt: number): Promise<void> {
     this.#keep();
     return this.#cache(this.#update(++this.#lastQuestion, firstConnectedAt));
@@ -131,23 +127,15 @@ export class Choice implements ChosenGrants {
     return cached !== undefined && performance.now() < cached.expiresAt ? cached.answered : this.ask(firstConnectedAt);
   }
 
-  /** Resolves once all clients follow the app's new answer, or are disconnected for lack of one. */
-  async refresh(): Promise<void> {
-    const question = ++this.#lastQuestion;
-    try {
-      await this.#cache(this.#update(question, this.client.firstConnectedAt, { notifies: false }));
-    } catch (error) {
-      if (question > this.#lastAnswered) {
-        this.#lastAnswered = question;
-        this.#failure = new HalodError('unavailable', (error as Error).message);
-      }
-    }
+  /** Resolves once all clients follow the app's new answer. @throws HalodError, which changes nothing */
+  async refresh(inTurn: InTurn): Promise<void> {
+    const { firstConnectedAt } = this.client;
+    await inTurn(() => this.#cache(this.#update(++this.#lastQuestion, firstConnectedAt, { notifies: false })));
     await this.#notify();
   }
 
   #notify(): Promise<unknown> {
-    const failure = this.#failure;
-    return Promise.all([...this.#followers].map((each) => (failure ? each.onChoiceFailed(failure) : each.onChoice())));
+    return Promise.all([...this.#followers].map((follower) => follower.onChoice()));
   }
 
   #cache(answered: Promise<void>): Promise<void> {
@@ -180,11 +168,9 @@ export class Choice implements ChosenGrants {
       this.#lastAnswered = question;
       this.#askedAt = askedAt;
       this.#refreshedAt = refreshedAt;
-      this.#failure = undefined;
       this.#tooMany = all.length > channels.length ? this.#reportTooMany(all.length) : undefined;
       if (hasChanged && notifies) void this.#notify();
     }
-    if (this.#failure !== undefined) throw this.#failure;
   }
 
   #hasStay(channel: string): boolean {
@@ -195,7 +181,7 @@ export class Choice implements ChosenGrants {
   /** If this node could not note the channel's position during the refresh, it finds the position by the refresh's time. */
   async #newStay(channel: string, refreshedAt: number, firstConnectedAt: number): Promise<Stay> {
     const now = Date.now();
-    const isLate = this.#stays === null || this.#failure !== undefined || now - refreshedAt > PROMPT_MS;
+    const isLate = this.#stays === null || now - refreshedAt > PROMPT_MS;
     if (isLate && refreshedAt > this.#refreshedAt && refreshedAt >= Math.max(firstConnectedAt, now - ABSENCE_MS))
       return { after: await positionAtTime(this.#ports, channel, refreshedAt, firstConnectedAt), addedAt: refreshedAt };
     return this.#stays === null ? EARLIER_STAY : { after: await positionNow(this.#ports, channel), addedAt: now };

@@ -7,19 +7,25 @@ import { withTimeout } from '../auth/app-decisions.js';
 import type { Access } from '../auth/authenticator.js';
 import { isChannel } from '../auth/authorizer.js';
 import type { AppCallbacks } from '../auth/hooks.js';
+import type { RecheckSchedule } from '../auth/recheck-schedule.js';
 import type { RevokerPorts } from '../auth/revoker.js';
 import { Choice, type ChoicePorts } from './choice.js';
+
+type ChoicesPorts = RevokerPorts & { readonly rechecks: RecheckSchedule };
 
 export class Choices implements ChoicePorts {
   readonly channelsMax: number;
   readonly now: () => number;
   readonly warn: (text: string) => void;
   readonly #core: () => Core;
+  readonly #rechecks: RecheckSchedule;
   readonly #app: Pick<AppCallbacks, 'subscriptions'>;
   /** A user has one choice for each `info`, because the app may choose by it. */
   readonly #byUser = new Map<string, readonly Choice[]>();
 
-  constructor(app: Pick<AppCallbacks, 'subscriptions'>, channelsMax: number, { core, now, warn }: RevokerPorts) {
+  constructor(app: Pick<AppCallbacks, 'subscriptions'>, channelsMax: number, ports: ChoicesPorts) {
+    const { core, now, warn, rechecks } = ports;
+    this.#rechecks = rechecks;
     this.#app = app;
     this.channelsMax = channelsMax;
     this.#core = core;
@@ -42,12 +48,14 @@ export class Choices implements ChoicePorts {
     return { ...access, grants: { chosen: known ?? new Choice(access, this), ...access.grants } };
   }
 
-  /** Calls `done` in a later turn. The app is asked in a later turn too, because it may call the core. */
-  refresh(users: readonly string[], done: () => void): void {
-    setImmediate(() => {
-      const choices = users.flatMap((user) => this.#byUser.get(user) ?? []);
-      void Promise.allSettled(choices.map((choice) => choice.refresh())).then(done);
-    });
+  /** Resolves once the app has answered, and the user's clients follow its answers. */
+  refresh(user: string): Promise<unknown> {
+    const refresh = (choice: Choice): Promise<void> => {
+      const isGone = (): boolean => !this.#byUser.get(user)?.includes(choice);
+      const inTurn = this.#rechecks.turnsOf({ user, isGone }, { isUrgent: true });
+      return this.#rechecks.untilAnswered(choice, isGone, () => choice.refresh(inTurn));
+    };
+    return Promise.all((this.#byUser.get(user) ?? []).map(refresh));
   }
 
   setInUse(choice: Choice, isInUse: boolean): void {

@@ -4,14 +4,19 @@
  */
 
 import { CLOSE, HalodError } from '../../../base/errors.js';
+import { closeIfRevoked } from '../../../core/clients/access/enforcement.js';
 import { NewestValues } from '../../../core/clients/session/newest-values.js';
 import type { Session } from '../../../core/clients/session/session.js';
 import type { SessionRequest, SessionSink } from '../../../core/clients/session/types.js';
 import type { Entry } from '../../../wire/entry/entry.js';
 import type { ServerMessage } from '../../../wire/messages.js';
+import { decisionsOf } from '../../access/auth/app-decisions.js';
+import { askAll } from '../../access/auth/ask-each.js';
 import type { Access } from '../../access/auth/authenticator.js';
 import type { Authorizer } from '../../access/auth/authorizer.js';
 import type { HookCalls } from '../../access/auth/hook-calls.js';
+import { loginOf } from '../../access/auth/login.js';
+import type { InTurn, RecheckedClient, RecheckSchedule } from '../../access/auth/recheck-schedule.js';
 import type { TokenBearer, TokenExpiry } from '../../access/auth/token-expiry.js';
 import { type Choice, type ChoiceFollower, choiceOf } from '../../access/chosen/choice.js';
 import type { Allowance } from '../../access/limits/quotas.js';
@@ -32,6 +37,7 @@ export interface ConnectionContext extends CoreAccess {
   readonly backlog: ClientBacklogs;
   readonly authorizer: Authorizer;
   readonly hookCalls: Pick<HookCalls, 'run'>;
+  readonly rechecks: RecheckSchedule;
   readonly expiry: TokenExpiry;
   readonly unreached: DeliveryWatcher;
   readonly userLog: UserLog;
@@ -54,7 +60,7 @@ const CATCH_UP_CHECK_MS = 50;
 
 export abstract class ClientConnection<Context extends ConnectionContext = ConnectionContext>
   extends SocketWriter
-  implements SessionSink, Pingable, ClientBacklog, TokenBearer, ChoiceFollower
+  implements SessionSink, Pingable, ClientBacklog, TokenBearer, ChoiceFollower, RecheckedClient
 {
   alive = true;
   pingBucket = 0;
@@ -72,8 +78,8 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   #quietTicks = 0;
   /** True from just before the session opens, which may already close the connection, until `logEnd`. */
   #mustLogEnd = false;
-  /** Null unless the app chooses the user's channels. `reauthorized` resolves when `authorize` has answered after a refresh. */
-  #chosen: { readonly choice: Choice; readonly since: number; reauthorized?: Promise<void> } | null = null;
+  /** Null unless the app chooses the user's channels. `reauthorized` resolves when the latest refresh has asked `authorize`. */
+  #chosen: { readonly choice: Choice; readonly since: number; reauthorized?: Promise<unknown> } | null = null;
 
   constructor(context: Context, allowance: Allowance) {
     super(context.writes);
@@ -110,6 +116,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     this.#session = context.core.openSession(this, request, context.now());
     choice?.follow(this);
     context.expiry.add(this, access);
+    if (!this.isClosed) context.rechecks.add(this, grants);
     return this.#session;
   }
 
@@ -224,25 +231,60 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     ).unref();
   }
 
-  /** Asks the app again what the client may do. Waits until the core has returned, because the app may call it. */
-  refresh(): void {
-    const { context } = this;
-    const terminate = (): void => this.terminate();
-    const ask = (): void => {
-      const { session } = this;
-      if (session === null) return;
-      if (this.#chosen !== null && session.grants.decisions !== undefined) {
-        this.#chosen.reauthorized = new Promise((resolve) => context.authorizer.refresh(session, resolve));
-        return void this.#endForbidden(session).catch(terminate);
-      }
-      const regrant = (): void => {
-        if (this.session !== session) return;
-        // the same grants now hold the app's new decisions, so this ends the subscriptions that are no longer allowed
-        session.regrant(session.grants);
-      };
-      context.authorizer.refresh(session, context.boundary.guard(regrant, terminate));
+  isGone(): boolean {
+    return this.isClosed || this.#session === null;
+  }
+
+  refresh(done?: () => void): void {
+    const { rechecks } = this.context;
+    const inTurn = rechecks.turnsOf(this, { isUrgent: true });
+    // a session that has missed a refresh calls this while it opens, before `session` is set
+    if (this.session !== null) decisionsOf(this.session)?.onRefresh();
+    const ask = async (): Promise<void> => {
+      const session = this.session!;
+      const decisions = decisionsOf(session);
+      if (decisions === undefined) return;
+      if (decisions.isOutdated) decisions.onRefresh();
+      await this.#applyAnswers(session, decisions.refresh(inTurn), inTurn);
     };
-    setImmediate(context.boundary.guard(ask, terminate));
+    void rechecks.untilAnswered(this, () => this.isGone(), ask).then(done);
+  }
+
+  async recheck(inTurn: InTurn): Promise<void> {
+    const session = this.session!;
+    const [login, decisions, chosen] = [loginOf(session), decisionsOf(session), this.#chosen];
+    const aboutLogin = async (): Promise<void> => {
+      const identity = login && (await inTurn(() => login.recheck()));
+      if (this.isGone() || closeIfRevoked(session, this.context.core.permissions, this.context.now())) return;
+      // the app's other hooks and presence get the new `info` when the client reconnects
+      if (identity && identity.info !== session.info) this.end(CLOSE.draining, "the user's info has changed");
+    };
+    // `subscriptions` comes before `authorize`, so that a channel that it has added is not ended first
+    const steps = [
+      aboutLogin,
+      async () => chosen && inTurn(() => chosen.choice.ask(chosen.since)),
+      async () => decisions && this.#applyAnswers(session, decisions.recheck(inTurn), inTurn),
+    ];
+    // a failure was logged where the app was called, and the next round asks again
+    for (const step of steps) if (!this.isGone()) await step().catch(() => undefined);
+  }
+
+  /** Ends the subscriptions that `authorize` has denied, even if it fails to decide about others. */
+  async #applyAnswers(session: Session, answered: Promise<void>, inTurn: InTurn): Promise<void> {
+    const settled = answered.catch(() => undefined);
+    if (this.#chosen !== null) {
+      this.#chosen.reauthorized = settled;
+      await this.#endForbidden(session, inTurn);
+    } else {
+      await settled;
+      // the same grants now hold the app's new decisions
+      this.#ifCurrent(session, () => session.regrant(session.grants));
+    }
+    await answered;
+  }
+
+  #ifCurrent(session: Session, act: () => void): void {
+    if (this.session === session) this.context.boundary.guard(act, () => this.terminate())();
   }
 
   async onChoice(): Promise<void> {
@@ -251,14 +293,13 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     try {
       this.subscribeToChosen(this.#chosen!.choice);
       if (session.state !== 'waiting') this.#announceChoice();
-      await this.#endForbidden(session);
+      session.announceRefresh();
     } catch (error) {
-      this.closeWith(this.context.boundary.handleError(error));
+      return this.closeWith(this.context.boundary.handleError(error));
     }
-  }
-
-  onChoiceFailed(error: HalodError): void {
-    this.closeWith(error);
+    const { rechecks } = this.context;
+    const endForbidden = (): Promise<void> => this.#endForbidden(session, rechecks.turnsOf(this, { isUrgent: true }));
+    await endForbidden().catch(() => rechecks.untilAnswered(this.#chosen!, () => this.isGone(), endForbidden));
   }
 
   /** Subscribes and unsubscribes for a client that cannot act on the message `subscriptions`. */
@@ -269,16 +310,18 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   }
 
   /** The page may have subscribed to a formerly chosen channel itself, so `authorize` is asked before that ends. @throws HalodError */
-  async #endForbidden(session: Session): Promise<void> {
+  async #endForbidden(session: Session, inTurn: InTurn): Promise<void> {
+    const { authorizer, core } = this.context;
+    const forbidden = (): string[] =>
+      session.readers().flatMap(({ channel }) => (core.permissions.maySubscribe(session, channel) ? [] : channel));
     await this.#chosen?.reauthorized;
-    const channels = session.readers().map(({ channel }) => channel);
-    await this.context.authorizer.ask(session, 'subscribe', channels);
-    if (this.session !== session) return;
-    session.followChoice();
-    // the app has asked for this with its `refresh`, whereas `regrant` would warn of a refusal
-    for (const channel of channels)
-      if (!this.context.core.permissions.maySubscribe(session, channel)) session.unsubscribeByApp(channel);
-    session.regrant(session.grants);
+    await askAll(forbidden(), (channel) => inTurn(async () => authorizer.ask(session, 'subscribe', [channel])));
+    this.#ifCurrent(session, () => {
+      session.followChoice();
+      // the app has asked for this with its `refresh`, whereas `regrant` would warn of a refusal
+      for (const channel of forbidden()) session.unsubscribeByApp(channel);
+      session.regrant(session.grants);
+    });
   }
 
   /** This runs within a step of the core, so it must be fast and not throw. */
@@ -316,6 +359,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   /** Notifies the core, at most once, that the connection is gone. Must not be called from a callback of the core. */
   protected endSession(): void {
     this.context.pinger.delete(this);
+    this.context.rechecks.delete(this);
     this.#chosen?.choice.unfollow(this);
     const { session } = this;
     if (session === null) return;

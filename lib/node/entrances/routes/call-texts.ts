@@ -190,6 +190,7 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
     summary: 'Check permissions again',
     paragraphs: [
       'Asks your app again about each subscription of the user, and ends those that it no longer allows. If your app chooses the channels of its users, it is asked for them again too.',
+      'The answer comes once all this is in effect, or after 15 seconds. A node that your app has not answered by then counts as `missing`, takes nothing away, and keeps asking.',
     ],
   },
   reauthenticate: {

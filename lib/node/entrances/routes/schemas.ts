@@ -220,6 +220,7 @@ export const POLLED = {
   gap: described(FLAG, 'Whether messages are missing'),
   'gaps?': described(GAPS, 'The channels in which messages are missing'),
   'accessChangedAt?': described(COUNT, 'With `match`, when the user was last kicked or refreshed'),
+  'refreshed?': described(COUNT, 'A number that grows with each `refresh` of the user'),
   'ended?': described(list(TEXT), 'The channels that have ended'),
   'presence?': described(list(ANYTHING), 'Members and their changes, if the request has `presence`'),
   'next?': described(list(TEXT), 'The URLs to try if this node fails'),

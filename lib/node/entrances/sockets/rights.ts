@@ -61,13 +61,6 @@ export class SocketRights {
     throw permissions.refuseReading(this.#access, this.#name, refusal);
   }
 
-  /** If the app has called `refresh` for the user since it allowed the socket, asks the app again and then calls `done`. */
-  refresh(done: () => void): void {
-    const { core, authorizer } = this.#context;
-    // deferred, because the core may be running, and the app's callback could re-enter it
-    if (core.permissions.hasOutdatedDecisions(this.#access)) setImmediate(() => authorizer.refresh(this.#access, done));
-  }
-
   /** @throws HalodError if the token is refused */
   async renew(token: string): Promise<void> {
     this.#access = this.#forSockets(await this.#context.authenticator.renew(this.#access, token));

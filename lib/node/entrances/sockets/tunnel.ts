@@ -8,6 +8,9 @@ import { CLOSE, type HalodError } from '../../../base/errors.js';
 import type { Core } from '../../../core/core.js';
 import type { LoginGrant, OpenSocket } from '../../../core/host/ports.js';
 import { SERVICE_FAILED, type SocketClose } from '../../../wire/client/socket-stream.js';
+import { decisionsOf } from '../../access/auth/app-decisions.js';
+import { loginOf } from '../../access/auth/login.js';
+import type { InTurn, RecheckedClient, RecheckSchedule } from '../../access/auth/recheck-schedule.js';
 import type { TokenBearer, TokenExpiry } from '../../access/auth/token-expiry.js';
 import type { Allowance, Quotas } from '../../access/limits/quotas.js';
 import type { Boundary } from '../../process/boundary.js';
@@ -23,6 +26,7 @@ export const NODE_LEAVES: SocketClose = [CLOSE.draining, 'draining: the node tha
 export interface TunnelContext {
   readonly core: Core;
   readonly quotas: Quotas;
+  readonly rechecks: RecheckSchedule;
   readonly expiry: TokenExpiry;
   readonly backlog: ClientBacklogs;
   readonly pinger: Pinger;
@@ -46,7 +50,7 @@ export function closeFor({ code, message, status }: HalodError): SocketClose {
   return [4_000 + status, `${code}: ${message}`];
 }
 
-export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
+export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog, RecheckedClient {
   readonly allowance: Allowance;
   protected readonly service: Socket;
   protected readonly rights: SocketRights;
@@ -75,7 +79,9 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
       if (tunnels.has(this)) context.stats.tunnelFailures++;
       this.onServiceEnd([SERVICE_FAILED, `the connection to the service broke: ${code}`]);
     });
-    rights.refresh(() => this.#closeIfForbidden());
+    context.rechecks.add(this, rights.access.grants);
+    // the user was refreshed while the node connected to the service
+    if (rights.access.grants.decisions?.isOutdated) this.refresh();
   }
 
   /** Closes the socket now. Bytes of the service that were not sent yet may be dropped. */
@@ -97,7 +103,30 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
   /** Closes the socket if its client has lost access. The core may call this, because nothing here changes the core's state. */
   enforce(): void {
     this.#closeIfForbidden();
-    this.rights.refresh(() => this.#closeIfForbidden());
+  }
+
+  isGone(): boolean {
+    return !this.#tunnels.has(this);
+  }
+
+  refresh(done?: () => void): void {
+    const { rechecks } = this.context;
+    const decisions = decisionsOf(this.rights.access);
+    decisions?.onRefresh();
+    const ask = async (): Promise<void> => {
+      await decisions?.refresh(rechecks.turnsOf(this, { isUrgent: true }));
+      this.#closeIfForbidden();
+    };
+    void rechecks.untilAnswered(this, () => this.isGone(), ask).then(done);
+  }
+
+  async recheck(inTurn: InTurn): Promise<void> {
+    const [login, decisions] = [loginOf(this.rights.access), decisionsOf(this.rights.access)];
+    const identity = login && (await inTurn(() => login.recheck()).catch(() => undefined));
+    // a socket cannot reconnect, so its `info` is replaced
+    if (identity) decisions?.setIdentity(identity.who);
+    await decisions?.recheck(inTurn).catch(() => undefined);
+    this.#closeIfForbidden();
   }
 
   onTokenExpiry(isWarning: boolean): void {
@@ -125,6 +154,7 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
     const { service, context, allowance } = this;
     context.stats.tunnels--;
     context.expiry.delete(this);
+    context.rechecks.delete(this);
     const free = (): void => {
       allowance.release();
       context.backlog.delete(this);
@@ -144,6 +174,7 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
   readonly #onWritten = (): void => this.onWrittenToService();
 
   #closeIfForbidden(): void {
+    if (this.isGone()) return;
     try {
       this.rights.check();
     } catch (error) {

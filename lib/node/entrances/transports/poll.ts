@@ -102,10 +102,7 @@ export function poll(request: HttpPollRequest, context: PollContext, disconnecte
       terminate: () => undefined,
     };
     // the next poll gets the new channels
-    const follower: ChoiceFollower = {
-      onChoice: () => longPoll.refresh(),
-      onChoiceFailed: (error) => longPoll.finish(error.toBody()),
-    };
+    const follower: ChoiceFollower = { onChoice: () => new Promise((done) => longPoll.refresh(done)) };
     stats.polls++;
     pinger.add(pingable);
     choiceOf(access)?.follow(follower);

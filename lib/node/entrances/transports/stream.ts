@@ -129,6 +129,7 @@ export class StreamConnection extends ClientConnection<StreamContext> {
         return;
       case 'connected':
       case 'subscriptions':
+      case 'refreshed':
       case 'unsubscribed':
       case 'message':
       case 'published':

@@ -311,15 +311,7 @@ test('a refresh also affects a client that is still connecting', async (t) => {
     },
   });
   const stream = await TestStream.open(t, `${urlFor(site, 'alice')}/v1/subscribe?channel=room`);
-  await until(() => stream.events.some(({ event }) => event === 'refused'), 'the end of the subscription');
-  await site.node.publish('room', 'secret');
-  // every user reads its own channel
-  await site.node.publish('@alice', 'own');
-  await until(() => stream.messages.length > 0, 'a message');
-  t.deepEqual(
-    stream.messages.map(({ data }) => data.data),
-    ['own'],
-  );
+  t.is(stream.response.status, 403);
 });
 
 test('a client is refused if an async middleware fails', async (t) => {

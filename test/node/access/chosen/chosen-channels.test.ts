@@ -244,17 +244,18 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     }
   });
 
-  test.serial(`over ${transport}, a client reads nothing while the hook fails, and then catches up`, async (t) => {
+  test.serial(`over ${transport}, a refresh waits for a hook that fails, and the client misses nothing`, async (t) => {
     const { node, database, warnings, choose, say } = await startApp(t, 1);
     await choose('a', 'b');
     const { client, got } = openClient(t, node, { transports, backoffCapMs: 50 });
     await client.ready();
     database.onQuery = () => Promise.reject(new Error('the database is down'));
-    await choose('b', 'c');
-    await say('a1', 'b1', 'c1', 'c2', 'c3');
-    await until(() => client.state.state === 'connecting');
-    t.deepEqual(got, []);
+    const refreshed = choose('b', 'c');
+    await until(() => warnings.length > 0);
+    await say('b1');
     database.onQuery = () => undefined;
+    await refreshed;
+    await say('a1', 'c1', 'c2', 'c3');
     await expectOnly(t, got, 'b1', 'c1', 'c2', 'c3');
     t.regex(warnings.join(), /subscriptions failed.*the database is down/);
   });
