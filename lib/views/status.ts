@@ -74,29 +74,24 @@ function watchAccess(
   reopen: (chosenStart?: string) => void,
 ): () => void {
   const events = client as unknown as Emitter<HookEvents>;
-  let phase: 'starting' | 'refreshed' | 'started' | 'stopped' = 'starting';
+  let hasStarted = false;
+  let wasRefreshed = false;
   const reopenIfRefused = (): void => {
-    const isRefused = (subscription.failure as HalodError | undefined)?.code === 'forbidden';
-    if (isRefused && phase !== 'stopped' && client.state.state !== 'closed') reopen();
+    if ((subscription.failure as HalodError | undefined)?.code === 'forbidden') reopen();
   };
   const onChosen = ({ channel, after }: HookEvents['chosen']): void => {
     if (subscription.closed && subscription.channel === channel) reopen(after);
   };
   const onRefreshed = (): void => {
-    if (phase === 'starting') phase = 'refreshed';
+    wasRefreshed = true;
     reopenIfRefused();
   };
   subscription
-    .on('subscribed', () => {
-      if (phase !== 'stopped') phase = 'started';
-    })
+    .on('subscribed', () => (hasStarted = true))
     // a refusal that was on its way may be older than the refresh
-    .on('close', () => phase === 'refreshed' && reopenIfRefused());
+    .on('close', () => wasRefreshed && !hasStarted && reopenIfRefused());
   events.on('chosen', onChosen).on('refreshed', onRefreshed);
-  return () => {
-    phase = 'stopped';
-    events.off('chosen', onChosen).off('refreshed', onRefreshed);
-  };
+  return () => events.off('chosen', onChosen).off('refreshed', onRefreshed);
 }
 
 /** Reports each status but `connected`, which depends on what the hook has to load. */
