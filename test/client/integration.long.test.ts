@@ -61,6 +61,8 @@ for (const transport of TRANSPORTS) {
         [{ n: 1 }, { n: 2 }],
       );
       t.is(history.position, room.position!);
+      t.like(await alice.presence('room'), { count: 0 }, 'alice only reads');
+      // on an open node, a client without a user has the app's rights
       const presence = await bob.presence(ownChannel);
       t.deepEqual(presence, { users: [user], count: 1, members: [{ user }], anonymous: 0 });
     },

@@ -1,6 +1,7 @@
 /** A node joins while thousands of users read channels of their own, half of which move to it. */
 import test from 'ava';
 import { FEED_TIMES } from '../../../lib/core/delivery/feed/times.js';
+import { APP_GRANTS } from '../../../lib/core/delivery/grants.js';
 import { PRESENCE_TIMES } from '../../../lib/core/features/presence/times.js';
 import { decodeFrame } from '../../../lib/wire/peer/peer-frame.js';
 import { encodeRouting } from '../../../lib/wire/peer/routing.js';
@@ -111,13 +112,13 @@ test('a key that is tied to the presence of its user outlasts the wait for a bus
 });
 
 for (const afterMs of [500, 2 * PRESENCE_TIMES.settleMs]) {
-  test(`a client that begins to watch a channel ${afterMs} ms after its move sees a reader whose stream still waits`, (t) => {
+  test(`an app that begins to watch a channel ${afterMs} ms after its move sees a reader whose stream still waits`, (t) => {
     const { cluster, counts, moved } = joinUnderUsers();
     Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
     cluster.run(afterMs);
     t.true(counts.asked < moved.length - 200);
     const user = `u${moved.at(-1)}`;
-    const { session, sink } = cluster.connect(cluster.nodes[1]!, '', { relay: true });
+    const { session, sink } = cluster.connect(cluster.nodes[1]!, '', { relay: true, grants: APP_GRANTS });
     session.onMessage({ type: 'subscribe', channel: `@${user}`, presence: {} }, cluster.now);
     cluster.run(FEED_TIMES.queuePauseMs);
     t.deepEqual(sink.ofType('members')[0]?.members, [{ user }]);

@@ -154,7 +154,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'an outbox sends the messages of every user',
     edit: { file: 'client/core/outbox', find: 'userOf(saved) !== c.user', replace: 'false' },
-    seeds: [10],
+    seeds: [20],
   },
   {
     name: 'an outbox sends in the order in which the storage lists its keys',

@@ -70,7 +70,7 @@ const SLIPS: Record<string, readonly [right: GivenOptions, wrong: GivenOptions]>
   '--history': [LONG, SHORT],
   '--history-bytes': [{}, { historyBytes: 1_024 }],
   'a missing rule': [{ ...SHORT, channels: { 'chat:*': LONG } }, SHORT],
-  'one more rule': [{ channels: { 'chat:*': LONG } }, { channels: { 'c*': { history: 0 }, 'chat:*': LONG } }],
+  'one more rule': [{ channels: { 'c*': LONG } }, { channels: { 'c*': LONG, 'chat:*': { history: 0 } } }],
 };
 
 for (const [name, [right, wrong]] of Object.entries(SLIPS))
@@ -150,10 +150,7 @@ test.serial('messages and keys outlive the ages of one node, until all nodes hav
   await right.close();
   await start(t, { ...brief, port: portOf(right), seeds: [wrong.url] });
   await until(() => values() === 0 && drops(wrong).length > 0, 'the keys to expire');
-  t.regex(
-    drops(wrong)[0]!,
-    /6 are values of keys that exceed keyAge.* exceed --history-age or their rule in --channels/,
-  );
+  t.regex(drops(wrong)[0]!, /6 are values of keys that exceed keyAge.* exceed --history-age$/);
 });
 
 test.serial('a start does not warn if only the oldest messages have expired while the node was down', async (t) => {
