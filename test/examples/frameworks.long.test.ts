@@ -125,7 +125,13 @@ async function develop(t: ExecutionContext, app: FrameworkApp, framework: Framew
   const { page, problems } = await visit(browser, site.url);
   await sayHello(page, 'alice says hello');
   t.deepEqual(problems, []);
-  t.is((await call(site, '/halod/v1/history/news')).status, 401, 'a visitor must not read the news');
+  let status = 0;
+  // Nuxt answers 503 itself if its proxy does not reach the app
+  await eventually('an answer of the node', async () => {
+    ({ status } = await call(site, '/halod/v1/history/news'));
+    return status !== 503;
+  });
+  t.is(status, 401, 'a visitor must not read the news');
 
   await app.edit(framework.hooks, 'says', 'shouts');
   await eventually('the edited hook', async () => {
@@ -201,6 +207,8 @@ async function visit(browser: Browser, url: string): Promise<{ page: Page; probl
   const page = await newPage(browser);
   const problems: string[] = [];
   let usesWebSocket = false;
+  // a development server may drop a page while it loads, so only the problems of the last load count
+  page.on('request', (request) => request.isNavigationRequest() && problems.splice(0));
   page.on('pageerror', (error) => problems.push(error.message));
   page.on('console', (message) => /hydrat/i.test(message.text()) && problems.push(message.text()));
   page.on('websocket', (socket) => {
