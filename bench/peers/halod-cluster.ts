@@ -36,6 +36,8 @@ export async function startStandalone(count: number, directory: string, setup: H
     ...options,
     ...(isSecure ? tlsOptions(directory) : []),
     ...(hasSecrets ? SECRETS : []),
+    // the tokens list no channels, because Centrifugo gets the same ones
+    ...(hasSecrets && !release ? ['--users-may', 'read:*,publish:*'] : []),
   ];
   const main = release && join(release(), 'dist/lib/cli/main.js');
   const start = (index: number, ...seed: string[]) => {

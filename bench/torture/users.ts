@@ -82,7 +82,8 @@ export class Users {
     const names = Array.from({ length: count }, (_, i) => `u${i + 1}`);
     const readers = await Promise.all(
       names.map(async (user): Promise<ReaderPlan> => {
-        const token = secrets && (await createToken({ user, secret: secrets.tokenSecret, expires: '1d' }));
+        const token =
+          secrets && (await createToken({ user, secret: secrets.tokenSecret, channels: ['*'], expires: '1d' }));
         return { client: user, transport: 'library', user, channels: [], relay: false, token };
       }),
     );

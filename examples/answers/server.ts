@@ -29,13 +29,12 @@ await createNode({
   handleSignals: true,
   channels,
   env: true, // reads the HALOD_… variables
-  anonymous: false,
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
   authorize: ({ user }, _action, channel) => channel.split(':')[1] === user,
   onPublish: (_who, channel, _data, { stop, key, replaces }) => {
     const isQuestion = channel.startsWith('questions:') && !key && !replaces;
-    if (!stop && !isQuestion) throw new Error('users may only ask, and stop an answer');
+    return stop || isQuestion; // users may only ask, and stop an answer
   },
 });
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

@@ -19,7 +19,6 @@ const halod = await createNode({
   server,
   handleSignals: true,
   env: true, // reads the HALOD_… variables
-  anonymous: false,
   use: sessionMiddleware, // gives `authenticate` the session
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
   // The rooms are open to all users on purpose. For private rooms, check here that the user is a member.

@@ -17,8 +17,6 @@ const env = {
   ...process.env,
   HALOD_API_KEY: apiKey,
   HALOD_TOKEN_SECRET: secret,
-  HALOD_TOKEN_REQUIRE_CHANNELS: 'true',
-  HALOD_ANONYMOUS: 'false',
   PYTHONPATH: path('../../../examples/python'),
 };
 const children: ChildProcess[] = [];

@@ -1,7 +1,7 @@
 /** The nodes of the demo: real processes on this machine, started, drained and killed by the user or according to the load. */
 import { CommandError } from '../../lib/cli/failure.js';
 import type { ScaledNodes } from '../../lib/cli/scaler.js';
-import { killAll, type NodeProcess, nodeCommand, startNodeProcess } from '../../lib/cli/start/processes.js';
+import { devCommand, killAll, type NodeProcess, startNodeProcess } from '../../lib/cli/start/processes.js';
 import { nodeName } from '../../lib/console/cluster.js';
 import { colourIndex } from './page/palette.js';
 import type { NodeStatus, PulseNode } from './page/pulse.js';
@@ -112,10 +112,10 @@ export class Fleet implements ScaledNodes {
     const seeds = this.urls().flatMap((url) => ['--seed', url]);
     const options = [...seeds, ...this.#settings.options];
     try {
-      return await startNodeProcess(nodeCommand(['--port', String(port), ...options]));
+      return await startNodeProcess(devCommand(['--port', String(port), ...options]));
     } catch (error) {
       if (!(error instanceof CommandError) || port === 0 || !error.message.includes('already in use')) throw error;
-      return await startNodeProcess(nodeCommand(['--port', '0', ...options]));
+      return await startNodeProcess(devCommand(['--port', '0', ...options]));
     }
   }
 }

@@ -15,8 +15,6 @@ x-node: &node
     HALOD_API_KEY_FILE: /secrets/api
     HALOD_TOKEN_SECRET_FILE: /secrets/tokens
     # A client needs a token that names its user and its channels.
-    HALOD_TOKEN_REQUIRE_CHANNELS: 'true'
-    HALOD_ANONYMOUS: 'false'
   # Enough for a full node with the default options: see docs/sizing.md.
   mem_limit: 2g
   restart: unless-stopped

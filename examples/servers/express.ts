@@ -10,11 +10,10 @@ const server = app.listen(Number(process.env['PORT'] ?? 3000));
 
 const members = new Map([['news', ['alice', 'bob']]]); // stands in for your database
 
-// Express's middleware does not run for /halod, so only these options protect the channels.
+// Express's middleware does not run for /halod, so the node gets the session and the rules here.
 const node = await createNode({
   server,
   handleSignals: true,
-  anonymous: false,
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
   authorize: ({ user }, _action, channel) => members.get(channel)?.includes(user) ?? false,

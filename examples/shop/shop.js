@@ -41,7 +41,6 @@ export async function startShop(url, port) {
   await once(server, 'listening');
   const node = await createNode({
     server,
-    anonymous: false,
     authenticate: (request) => ({ user: customerOf(request) }),
     // customers need no permission to read the channel that is named after them, and may use no other
     authorize: () => false,

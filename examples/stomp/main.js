@@ -16,10 +16,11 @@ const server = createServer((request, response) => {
 });
 server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1');
 
-// Open on purpose: any program on this machine may reach the broker.
+// Open on purpose: visitors may reach the broker, which has logins of its own.
 const node = await createNode({
   server,
   anonymous: true,
+  authorize: (_who, action) => action === 'socket',
   sockets: [`stomp=${process.env.BROKER ?? '127.0.0.1:61613'}`],
 });
 node.on('warning', (text) => console.warn(text));

@@ -37,7 +37,6 @@ const node = await createNode({
   server,
   handleSignals: true,
   env: true, // reads the HALOD_… variables
-  anonymous: false,
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
   authorize: ({ user }, _action, channel) => channel.startsWith(chatPrefix(user)),

@@ -8,6 +8,7 @@ import { Command, CommanderError, InvalidArgumentError, Option } from 'commander
 import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
 import type { OptionSpec } from '../config/kinds.js';
+import type { Launcher } from '../config/openness.js';
 import { OPTION_GROUPS } from '../config/options.js';
 import { formatBytes, formatDuration } from '../config/values.js';
 import { EXIT, UsageError } from './failure.js';
@@ -45,33 +46,17 @@ const program = new Command('halod')
   .addHelpText(
     'after',
     `
-Without a command halod starts one node on http://127.0.0.1:7400, in memory, with a web console at /console.
+Without a command halod runs dev: one open node on http://127.0.0.1:7400, in memory, with a web console at /console.
 
   halod                                            start a node
-  halod start --port 7401 --seed 127.0.0.1:7400    start a second one that joins it
+  halod dev --port 7401 --seed 127.0.0.1:7400      start a second one that joins it
   halod subscribe room:1                           read a channel
   halod publish room:1 '{"text":"hi"}'             write to it
 
 Exit codes: 0 done, 1 failed, 2 wrong usage.`,
   );
 
-const start = program
-  .command('start', { isDefault: true })
-  .description('start a node')
-  .summary('start a node (the default command)')
-  .allowExcessArguments(true)
-  .hook('preAction', catchHangups);
-for (const [heading, specs] of Object.entries(OPTION_GROUPS)) {
-  start.optionsGroup(`${heading}:`);
-  for (const spec of specs) addNodeOption(start, spec);
-}
-start
-  .optionsGroup('This command:')
-  .option('--config <FILE>', 'read options from a JSON file: {"port": 7401, "seed": ["10.0.0.5"]}')
-  .option('--json', 'print one JSON object per line; the first one means that the node is ready')
-  .addHelpText(
-    'after',
-    `
+const NODE_HELP = `
 Each option can also be set as HALOD_NAME in the environment (HALOD_PORT, HALOD_CLUSTER_SECRET) or as a key of the
 file given with --config. A flag wins over the environment, and the environment over the file. HALOD_LOG=* writes a log
 to stderr.
@@ -80,16 +65,17 @@ With --data a node keeps its history across restarts, even if all nodes were kil
 history, for example because the disk is full, it stops at once and exits with 1.
 
 SIGTERM or SIGINT hands over slots and moves clients, then exits with 0; a second signal exits at once.
-SIGHUP reads secrets and certificates again, from their files and the config file.`,
-  )
-  .action(async (options: Record<string, unknown>, command: Command) => {
-    // an unknown command arrives as an argument of this default command, which takes none
-    if (command.args.length > 0) throw unknownCommand(command.args[0]!);
-    // an embedded node loads this at the first scrape, but here the pause can come before there are clients
-    await import('../node/entrances/routes/metrics.js');
-    const { runStart } = await import('./start/start.js');
-    process.exitCode = await runStart(commandLineFlags(command), options['config'] as string | undefined);
-  });
+SIGHUP reads secrets and certificates again, from their files and the config file.`;
+
+program
+  .command('dev', { isDefault: true })
+  .summary('start an open node for development (the default command)')
+  .description('start an open node for development, which serves only this machine and refuses forwarded requests');
+program
+  .command('start')
+  .summary('start a node for real use')
+  .description('start a node for real use, which needs credentials');
+for (const command of program.commands) addNodeOptions(command, command.name() as Launcher);
 
 program
   .command('cluster')
@@ -325,11 +311,38 @@ function withListOptions(command: Command, figures: string): Command {
     .option('--after <NAME>', 'list the next page: the names after this one');
 }
 
+function addNodeOptions(command: Command, launcher: Launcher): void {
+  for (const [heading, specs] of Object.entries(OPTION_GROUPS)) {
+    command.optionsGroup(`${heading}:`);
+    for (const spec of specs) addNodeOption(command, spec);
+  }
+  command
+    .optionsGroup('This command:')
+    .option('--config <FILE>', 'read options from a JSON file: {"port": 7401, "seed": ["10.0.0.5"]}')
+    .option('--json', 'print one JSON object per line; the first one means that the node is ready')
+    .addHelpText('after', NODE_HELP)
+    .allowExcessArguments(true)
+    .hook('preAction', catchHangups)
+    .action(async (options: Record<string, unknown>) => {
+      // an unknown command arrives as an argument of the default command, which takes none
+      if (command.args.length > 0) throw unknownCommand(command.args[0]!);
+      // an embedded node loads this at the first scrape, but here the pause can come before there are clients
+      await import('../node/entrances/routes/metrics.js');
+      const { runStart } = await import('./start/start.js');
+      process.exitCode = await runStart(launcher, commandLineFlags(command), options['config'] as string | undefined);
+    });
+}
+
 function addNodeOption(command: Command, spec: OptionSpec): void {
   if (spec.kind.type === 'flag') {
     if (spec.default === true) command.option(`--no-${spec.name}`, `do not ${spec.help}`);
     else command.option(`--${spec.name}`, spec.help);
-    if (spec.negativeHelp !== undefined) command.option(`--no-${spec.name}`, spec.negativeHelp);
+    return;
+  }
+  if (spec.kind.type === 'flag-or-list') {
+    command
+      .option(`--${spec.name} [${spec.placeholder}]`, spec.help, collect)
+      .option(`--no-${spec.name}`, spec.negativeHelp);
     return;
   }
   const help = `${spec.help}${describeDefaultAndBounds(spec)}`;
@@ -360,7 +373,7 @@ function commandLineFlags(command: Command): Map<string, unknown> {
   return flags;
 }
 
-/** Rejects a misspelt or misplaced command. Commander would run `start`, and complain about the options instead. */
+/** Rejects a misspelt or misplaced command. Commander would run `dev`, and complain about the options instead. */
 function checkCommandFirst(args: readonly string[]): void {
   const options = program.commands.flatMap((command) => command.options);
   for (let i = 0; i < args.length; i++) {
@@ -369,7 +382,8 @@ function checkCommandFirst(args: readonly string[]): void {
     if (!word.startsWith('-')) throw unknownCommand(word);
     const option = options.find(({ long }) => long === word.split('=')[0]);
     if (option === undefined) return;
-    const isNextWordItsValue = option.required && !word.includes('=');
+    const isNextWordItsValue =
+      (option.required || (option.optional && !args[i + 1]?.startsWith('-'))) && !word.includes('=');
     if (isNextWordItsValue) i++;
   }
 }
@@ -386,8 +400,8 @@ function unknownCommand(word: string): UsageError {
   return new UsageError(`unknown command ${word}${hint || `; the commands are ${names.join(', ')}`}`);
 }
 
-function collect(value: string, previous: string[] | undefined): string[] {
-  return [...(previous ?? []), value];
+function collect(value: string, previous: unknown): string[] {
+  return Array.isArray(previous) ? [...previous, value] : [value];
 }
 
 function wholeNumber(min: number, max: number): (text: string) => number {
@@ -400,8 +414,8 @@ function wholeNumber(min: number, max: number): (text: string) => number {
 
 function failureFormat(args: readonly string[]): FailureFormat {
   if (!args.includes('--json')) return 'text';
-  const command = args[0]!.startsWith('-') ? 'start' : args[0];
-  return command === 'start' || command === 'cluster' ? 'log' : 'json';
+  const command = args[0]!.startsWith('-') ? 'dev' : args[0]!;
+  return ['dev', 'start', 'cluster'].includes(command) ? 'log' : 'json';
 }
 
 // A node must not stop when the reader of its output goes away, or the log's disk is full. `subscribe` and `top` do stop then.

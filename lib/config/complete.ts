@@ -6,22 +6,23 @@ import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
 import { readChannelPatterns } from './channel-rules.js';
 import type { OptionSpec } from './kinds.js';
+import { isProtection } from './lost-settings.js';
 import { defaultBudgets, machineMemory } from './machine-memory.js';
 import { Networks } from './networks.js';
 import { nodeUrlOf } from './node-url.js';
+import { checkSecrets, type Launcher, optionError } from './openness.js';
 import { DEFAULTS, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
 import { readSockets } from './sockets.js';
 import { checkSources } from './source-options.js';
 import { readValue } from './values.js';
 
 /**
- * `appIdentifiesClients`: the node is embedded in an app that says who clients are, so it needs no API key or tokens.
  * `otherNames`: options that the caller reads itself, which are suggested for a misspelled name too.
  * @throws OptionError for an unknown name, an invalid value, or values that contradict each other
  */
 export function completeOptions(
   given: GivenOptions,
-  appIdentifiesClients = false,
+  launcher: Launcher = 'app',
   otherNames: readonly string[] = [],
 ): NodeOptions {
   const complete: Record<string, unknown> = { ...DEFAULTS };
@@ -34,8 +35,8 @@ export function completeOptions(
       const help = key === 'keyAge' ? `; it belongs in a rule: channels: { '*': { keyAge } }` : suggestion(key, names);
       throw new OptionError(key, `unknown option ${key}${help}`);
     }
-    // '' means no secret, like an unset variable. An embedded node refuses '', because it could leave the node open.
-    if (value === '' && spec.kind.type === 'secrets' && !appIdentifiesClients) continue;
+    // `checkNoneLost` decides whether an empty one may stay so
+    if (isProtection(key) ? value === false || value === '' : value === '' && spec.kind.type === 'secrets') continue;
     complete[key] = checkValue(spec, value);
   }
   for (const [name, value] of Object.entries({ historyAge, recheckEvery })) {
@@ -54,34 +55,9 @@ export function completeOptions(
     if (given[key] === undefined) complete[key] = budgets[key];
   if (complete['advertise'] !== '') complete['advertise'] = readAdvertise(complete['advertise'] as string);
   const options = complete as unknown as NodeOptions;
-  checkCombinations(options, appIdentifiesClients);
+  checkCombinations(options);
+  checkSecrets(options, launcher);
   return options;
-}
-
-export function isLoopback(host: string): boolean {
-  if (['localhost', '::1', '[::1]'].includes(host)) return true;
-  return /^127(\.\d{1,3}){3}$/.test(host) || /^::ffff:127\./i.test(host);
-}
-
-/** The options that a node must have if other machines can reach it, but that are not set. */
-export function missingSecurity(options: NodeOptions, appIdentifiesClients = false): string[] {
-  const missing: string[] = [];
-  if (options.clusterSecret.length === 0) missing.push('--cluster-secret');
-  if (appIdentifiesClients) return missing;
-  if (options.apiKey.length === 0) missing.push('--api-key');
-  if (!usesTokens(options) && options.authUrl === '') missing.push('--token-secret, --token-jwks or --auth-url');
-  return missing;
-}
-
-export function usesTokens({ tokenSecret, tokenJwks }: Pick<NodeOptions, 'tokenSecret' | 'tokenJwks'>): boolean {
-  return tokenSecret.length > 0 || tokenJwks !== '';
-}
-
-/** The option that lets other machines reach the node, directly or through an advertised proxy; null if none does. */
-function exposedBy({ host, advertise, adminPort, adminHost }: NodeOptions): 'host' | 'advertise' | 'adminHost' | null {
-  if (!isLoopback(host)) return 'host';
-  if (adminPort !== null && !isLoopback(adminHost)) return 'adminHost';
-  return advertise !== '' && !isLoopback(new URL(advertise).hostname) ? 'advertise' : null;
 }
 
 function checkValue(spec: OptionSpec, value: unknown): unknown {
@@ -94,13 +70,7 @@ function checkValue(spec: OptionSpec, value: unknown): unknown {
   throw new OptionError(key, `${key}: ${JSON.stringify(value)} is not ${expected}`);
 }
 
-/** The message begins with the option's name on the command line, such as `auth-url: `. */
-function optionError(key: keyof NodeOptions, problem: string): OptionError {
-  const { name } = OPTIONS.find((spec) => spec.key === key)!;
-  return new OptionError(key, `${name}: ${problem}`);
-}
-
-function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean): void {
+function checkCombinations(options: NodeOptions): void {
   if (options.acks > options.copies)
     throw optionError('acks', `${options.acks} must not exceed copies (${options.copies})`);
   if (options.cluster === '') throw optionError('cluster', 'the name must not be empty');
@@ -121,7 +91,7 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   checkHttpUrl(options, 'authUrl');
   if (options.authSubscriptions && options.authUrl === '') throw optionError('authSubscriptions', 'needs --auth-url');
   checkHttpUrl(options, 'publishUrl');
-  checkExposure(options, appIdentifiesClients);
+  checkOpenChannels(options);
 }
 
 function isHttp(url: string): boolean {
@@ -161,26 +131,16 @@ function checkKeySet({ tokenAudience, tokenIssuer }: NodeOptions): void {
   );
 }
 
-function checkExposure(options: NodeOptions, appIdentifiesClients: boolean): void {
-  const exposingOption = exposedBy(options);
-  const bytesMin = exposingOption === null ? LIMITS.secretBytesMin : LIMITS.exposedSecretBytesMin;
-  for (const { key, kind } of OPTIONS) {
-    if (kind.type !== 'secrets') continue;
-    const isShort = (options[key] as readonly string[]).some((secret) => Buffer.byteLength(secret) < bytesMin);
-    if (isShort) {
-      const condition = exposingOption === null ? '' : ' if other machines can reach the node';
-      throw optionError(
-        key,
-        `a secret must have at least ${bytesMin} bytes${condition}; openssl rand -hex 32 makes one`,
-      );
-    }
-  }
-  const missing = missingSecurity(options, appIdentifiesClients);
-  if (exposingOption === null || options.insecure || missing.length === 0) return;
-  throw optionError(
-    exposingOption,
-    `other machines can reach ${options[exposingOption]}, so you must also set: ${missing.join(', ')}; --insecure starts without them`,
-  );
+/** Users' own channels and those of apps stay private, except that users may be allowed to write to each other. */
+function checkOpenChannels({ anonymous, usersMay }: NodeOptions): void {
+  const privateOne = Array.isArray(anonymous) ? anonymous.find((pattern) => /^[@#]/.test(pattern)) : undefined;
+  if (privateOne !== undefined) throw optionError('anonymous', `${JSON.stringify(privateOne)} cannot be public`);
+  const invalid = usersMay.find((right) => !/^(?:read:[^@#]|publish:[^#])/.test(right));
+  if (invalid !== undefined)
+    throw optionError(
+      'usersMay',
+      `${JSON.stringify(invalid)} is not read:PATTERN or publish:PATTERN for shared channels, such as read:room:*`,
+    );
 }
 
 function checkSeed(text: string): void {

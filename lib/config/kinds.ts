@@ -9,6 +9,8 @@ export type OptionKind =
    */
   | { readonly type: 'secrets' }
   | { readonly type: 'flag' }
+  /** Off, on for everything, or on for the items of a list. */
+  | { readonly type: 'flag-or-list'; readonly itemsMax: number }
   | { readonly type: 'integer'; readonly min: number; readonly max: number; readonly powerOfTwo?: boolean }
   /** `1048576`, `512KiB`, `1MiB`. */
   | { readonly type: 'bytes'; readonly min: number; readonly max: number }
@@ -32,7 +34,7 @@ export interface OptionSpec<K extends string = string, V = unknown> {
   /** Nodes with different values refuse each other. */
   readonly clusterWide?: boolean;
   readonly help: string;
-  /** For a flag that can be given in both forms: the help of `--no-NAME`. */
+  /** For a `flag-or-list`: the help of `--no-NAME`. */
   readonly negativeHelp?: string;
 }
 

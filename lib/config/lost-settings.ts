@@ -1,76 +1,65 @@
 /**
- * Finds settings that keep clients out, and that were meant for a node but have not reached it. These are warnings,
- * because a program may leave a setting empty on purpose. `anonymous: false` is what keeps such a node closed.
+ * Stops the start if a setting is present but blank, as after a missing variable or import, and the node would let in more
+ * without it. Most lost settings need no check, because the node then stays closed.
  */
-import { meantName } from '../base/misspelling.js';
 import type { Environment } from './environment.js';
-import { environmentName, type GivenOptions, type NodeOptions, OPTIONS } from './options.js';
+import { usesTokens } from './openness.js';
+import { environmentName, type NodeOptions, OPTIONS, OptionError } from './options.js';
 
-type Key = keyof NodeOptions;
+/** These narrow what other settings allow. */
+const NARROWING = [
+  'use',
+  'authorize',
+  'onPublish',
+  'channels',
+  'authUrl',
+  'publishUrl',
+  'mutualTls',
+  'adminPort',
+] as const;
+/** These narrow what tokens allow. Without tokens, `origins` only widens. */
+const TOKEN_CHECKS = ['tokenAudience', 'tokenIssuer', 'tokenRequireChannels', 'origins'] as const;
+/** Without these, an open node stays open, and `anonymous: true` opens all shared channels to all. */
+const LOGINS = ['authenticate', 'tokenSecret', 'tokenJwks'] as const;
 
-/** In an app's server, a node without these secrets refuses what needs them, so their loss opens nothing there. */
-const SECRETS_OF_OWN_PORT: readonly Key[] = ['apiKey', 'clusterSecret'];
-const TOKEN_KEYS: readonly Key[] = ['tokenSecret', 'tokenJwks'];
-const TOKEN_CHECKS: readonly Key[] = ['tokenAudience', 'tokenIssuer', 'tokenRequireChannels'];
-const OTHERS: readonly Key[] = ['anonymous', 'authUrl', 'publishUrl', 'origins', 'mutualTls', 'adminPort'];
+/** The options and hooks that keep clients or their messages out. For each of them, `false` means none. */
+export const PROTECTIONS = [...NARROWING, ...TOKEN_CHECKS, ...LOGINS, 'apiKey'] as const;
 
-export function protectingOptions(isInAppServer: boolean): typeof OPTIONS {
-  const keys = [...(isInAppServer ? [] : SECRETS_OF_OWN_PORT), ...TOKEN_KEYS, ...TOKEN_CHECKS, ...OTHERS];
-  return OPTIONS.filter(({ key }) => keys.includes(key));
+type Protection = (typeof PROTECTIONS)[number];
+
+export function isProtection(key: string): key is Protection {
+  return PROTECTIONS.includes(key as Protection);
 }
 
 /** Whether this is what a missing variable turns into. */
-function isBlank(value: unknown): boolean {
+export function isBlank(value: unknown): boolean {
   return value === undefined || value === '' || (Array.isArray(value) && value.length === 0);
 }
 
-/** Whether one of the `protectingOptions` is switched on. */
-export function protects(given: GivenOptions, key: Key): boolean {
-  const value = given[key];
-  return key === 'anonymous' ? value === false : !isBlank(value) && value !== null && value !== false;
-}
-
 export interface SettingSources {
+  /** The options and hooks as they were passed, with those that were read from the environment. */
+  readonly given: object;
+  /** Empty if the node does not read it. */
   readonly environment: Environment;
-  readonly readsEnvironment: boolean;
-  readonly isInAppServer: boolean;
+  readonly isOpen: boolean;
 }
 
-/** A warning for each setting that seems lost. `given` includes what was read from the environment. */
-export function* lostSettings(given: GivenOptions, sources: SettingSources): Generator<string> {
-  const hasTokens = TOKEN_KEYS.some((key) => protects(given, key));
-  for (const { key, name } of protectingOptions(sources.isInAppServer)) {
-    if (!hasTokens && TOKEN_CHECKS.includes(key) && protects(given, key))
-      yield `--${name} has no effect, because this node has neither --token-secret nor --token-jwks`;
-    if (!isBlank(given[key])) continue;
-    const cause =
-      key in given ? 'it has no value; give it one, or leave it out' : causeOfLoss(environmentName(name), sources);
-    if (cause !== undefined) yield `this node runs without the option --${name}, because ${cause}`;
+/** @throws OptionError */
+export function checkNoneLost(options: NodeOptions, { given, environment, isOpen }: SettingSources): void {
+  const needed = [
+    ...NARROWING,
+    ...(usesTokens(options) ? TOKEN_CHECKS : []),
+    ...(isOpen || options.anonymous === true ? LOGINS : []),
+    ...(isOpen ? ['apiKey', 'anonymous'] : []),
+  ];
+  for (const key of needed) {
+    const spec = OPTIONS.find((each) => each.key === key);
+    const value = (given as Record<string, unknown>)[key];
+    // `null` is the default of some options, but a hook has no default
+    if (!isBlank(value) && (value !== null || spec !== undefined)) continue;
+    const variable = environmentName(spec?.name ?? key);
+    const problem = 'is empty, and the node would let in more without it; give it a value, or false for none';
+    if (key in given) throw new OptionError(key, `${spec?.name ?? key}: ${problem}`);
+    if (environment[variable] !== undefined) throw new OptionError(variable, `${variable}: ${problem}`);
   }
-  const cause = causeOfLoss('HALOD_CONFIG', sources);
-  if (cause !== undefined) yield `this node may lack its config file, because ${cause}`;
-}
-
-/** Undefined unless the environment suggests that the node should have got this variable. */
-function causeOfLoss(variable: string, { environment, readsEnvironment }: SettingSources): string | undefined {
-  for (const meant of [variable, `${variable}_FILE`]) {
-    const value = environment[meant]?.trim();
-    if (value === undefined) continue;
-    if (readsEnvironment) return value === '' ? `${meant} is empty; give it a value, or remove it` : undefined;
-    if (value !== '') return `it ignores ${meant}; add \`env: true\`, or \`env: false\` if that is right`;
-  }
-  if (!readsEnvironment) return undefined;
-  // as after `echo … >> .env`, if the file did not end with a line break
-  const assignment = new RegExp(`${variable}(?:_FILE)?=`);
-  for (const [name, value = ''] of Object.entries(environment)) {
-    if (isMisspelling(name, variable)) return `it ignores ${JSON.stringify(name)}; write ${variable}`;
-    if (assignment.test(value)) return `${variable} is part of the value of ${name}; put it on a line of its own`;
-  }
-  return undefined;
-}
-
-/** A mistake after `HALOD_` is an error already, so only the prefix, the case and the separators are left. */
-function isMisspelling(name: string, variable: string): boolean {
-  const [, prefix = '', rest] = /^(?:SET |\$ENV:)?([A-Z]+)[_.-](.*?)(?:_FILE)?$/.exec(name.toUpperCase()) ?? [];
-  return `HALOD_${rest?.replace(/[.-]/g, '_')}` === variable && meantName(prefix, ['HALOD']) !== undefined;
 }

@@ -134,15 +134,18 @@ export interface NodeOptions {
   readonly tokenSecret: readonly string[];
   /** URL or path of a JSON Web Key Set. */
   readonly tokenJwks: string;
-  /** The audiences of which a token must name one in `aud`. Required with `tokenJwks`. */
+  /** The audiences of which a token must name one in `aud`. Without it, a token that has `aud` is refused. */
   readonly tokenAudience: readonly string[];
   /** The issuer that a token must name in `iss`. Required with `tokenJwks`. */
   readonly tokenIssuer: string;
   /**
-   * With `false`, a client that has neither a verified user nor an API key gets `unauthorized`. `true` lets such clients
-   * in, which is the default, and tells the node not to warn about it.
+   * The public channels, such as `['news:*']`. Visitors without a login may read these and nothing else. With `true`,
+   * visitors may read the shared channels that `authorize` allows, or all if there is none. By default, and with
+   * `false`, a client that has neither a user nor an API key gets `unauthorized`.
    */
-  readonly anonymous: boolean | null;
+  readonly anonymous: boolean | readonly string[] | null;
+  /** What every logged-in user may do, whatever a token or `authorize` says: `['read:room:*', 'publish:room:*']`. */
+  readonly usersMay: readonly string[];
   /** The URL at which your app says who clients are and what they may do. */
   readonly authUrl: string;
   /** Whether `authUrl` is also asked which channels each user is subscribed to. Default: `false`. */
@@ -185,7 +188,7 @@ export interface NodeOptions {
   readonly mutualTls: boolean;
   /** Origins of pages that may use the node, such as `https://*.example.com`. */
   readonly origins: readonly string[];
-  /** Start without secrets even if other machines can reach the node. */
+  /** Start without secrets, and let anyone in whom no other option keeps out. */
   readonly insecure: boolean;
   /** Whether to serve the web console at `/console`. */
   readonly console: boolean;
@@ -255,8 +258,23 @@ export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync' | 'anonymous' 
     readonly [K in keyof Pick<NodeOptions, SecretOption>]: string | readonly string[];
   };
 
+/** For these options, `false` means none. */
+type OptionalProtection =
+  | 'apiKey'
+  | 'tokenSecret'
+  | 'tokenJwks'
+  | 'tokenAudience'
+  | 'tokenIssuer'
+  | 'authUrl'
+  | 'publishUrl'
+  | 'origins'
+  | 'adminPort'
+  | 'channels';
+
 /** The part of `CreateNodeOptions` that a standalone node has too. */
-export type GivenOptions = Partial<AllOptions> & {
+export type GivenOptions = {
+  readonly [K in keyof AllOptions]?: AllOptions[K] | (K extends OptionalProtection ? false : never);
+} & {
   /** Instead of `historyAgeMs`, as in `channels`: seconds, or a text such as `1h`. */
   readonly historyAge?: number | string;
   /** Instead of `recheckEveryMs`: seconds, a text such as `5m`, or `false` for never. */

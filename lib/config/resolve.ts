@@ -8,7 +8,8 @@ import { suggestion } from '../base/nearest.js';
 import { completeOptions } from './complete.js';
 import { type Environment, withRepairedNames } from './environment.js';
 import type { OptionSpec } from './kinds.js';
-import { lostSettings, protectingOptions } from './lost-settings.js';
+import { checkNoneLost, isProtection } from './lost-settings.js';
+import { isOpen, type Launcher } from './openness.js';
 import { environmentName, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
 import { parseJsonText, readTextFile, repeatedKeys } from './text.js';
 import { readSecretsFile, readTyped } from './typed.js';
@@ -23,10 +24,13 @@ const OTHER_ENVIRONMENT = ['HALOD_CONFIG', 'HALOD_JSON', 'HALOD_LOG', 'HALOD_NOD
 const KUBERNETES_VARIABLE =
   /^HALOD_(?:[A-Z0-9_]+_)?(?:SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/;
 const KUBERNETES_ADDRESS = /^(?:tcp|udp|sctp):\/\//;
+/** What `echo … >> .env` leaves if the file did not end with a line break. */
+const JOINED_LINE = /[a-zA-Z\d/](HALOD_[A-Z_]+)=/;
 /** What `node --env-file` makes of a file in UTF-16, which is what `>` writes in Windows PowerShell. */
 const UTF_16_MARK = '\ufffd\ufffd';
 
 export interface OptionSources {
+  readonly launcher: Launcher;
   /** Values by option name, only of the options that the user gave. */
   readonly flags: ReadonlyMap<string, unknown>;
   readonly environment: Environment;
@@ -37,7 +41,6 @@ export interface ResolvedOptions {
   readonly options: NodeOptions;
   /** `--json`, which is an option of the command and not of the node. */
   readonly json: boolean;
-  /** Warnings about settings that keep clients out, and that seem lost. */
   readonly warnings: readonly string[];
   readonly hasDefaultMemory: boolean;
 }
@@ -51,17 +54,18 @@ interface Layer {
 
 /** @throws OptionError */
 export async function resolveOptions(given: OptionSources): Promise<ResolvedOptions> {
+  const { launcher } = given;
   const environment = withRepairedNames(given.environment);
   const { layers, warnings } = await layersOf({ ...given, environment });
   try {
     const values = await valuesOf(layers);
-    const options = completeOptions(values);
-    const json = await firstValue({ name: 'json', kind: { type: 'flag' } }, layers);
-    const sources = { environment, readsEnvironment: true, isInAppServer: false };
+    const options = completeOptions(values, launcher);
+    checkNoneLost(options, { given: values, environment, isOpen: isOpen(options, launcher) });
+    const json = await firstValue({ key: 'json', name: 'json', kind: { type: 'flag' } }, layers);
     return {
       options,
       json: json === true,
-      warnings: [...warnings, ...lostSettings(values, sources)],
+      warnings,
       hasDefaultMemory: values.historyMemory === undefined,
     };
   } catch (error) {
@@ -82,9 +86,11 @@ export async function addEnvironment(
   const { layers, warnings } = await layersOf({ flags: new Map(), environment: withRepairedNames(environment) });
   const values = await valuesOf(layers);
   // `tokenSecret: process.env.MISSING` must not hide HALOD_TOKEN_SECRET
-  const hidden = protectingOptions(false).filter(({ key }) => key in values && explicit[key] === undefined);
-  const restored = Object.fromEntries(hidden.map(({ key }) => [key, values[key]]));
-  return { given: { ...values, ...explicit, ...restored }, warnings };
+  const isHidden = (key: string): boolean => explicit[key as keyof GivenOptions] === undefined;
+  const restored = Object.entries(values).filter(
+    ([key]) => (isProtection(key) || ['anonymous', 'clusterSecret'].includes(key)) && isHidden(key),
+  );
+  return { given: { ...values, ...explicit, ...Object.fromEntries(restored) }, warnings };
 }
 
 /** Returns a warning for each variable such as `HALOD_API_KEY=first,second`, which looks like a list but counts as one secret. */
@@ -105,15 +111,17 @@ async function layersOf({
   flags,
   environment,
   configFile,
-}: OptionSources): Promise<{ layers: Layer[]; warnings: string[] }> {
+}: Omit<OptionSources, 'launcher'>): Promise<{ layers: Layer[]; warnings: string[] }> {
   checkEnvironment(environment);
   const layers: Layer[] = [
     { get: (name) => flagValue(flags, name), label: (name) => `--${name}` },
     { get: (name) => environmentValue(environment, name), label: environmentName },
   ];
-  const path = configFile ?? readTyped(environment['HALOD_CONFIG'] ?? '', 'HALOD_CONFIG');
-  if (!path)
-    return { layers, warnings: configFile === '' ? ['--config is empty, so this node reads no config file'] : [] };
+  const variable = environment['HALOD_CONFIG'];
+  const path = configFile ?? (variable && readTyped(variable, 'HALOD_CONFIG'));
+  if (path === undefined) return { layers, warnings: [] };
+  const label = configFile === undefined ? 'HALOD_CONFIG' : '--config';
+  if (path === '') throw new OptionError(label, `${label}: is empty; name a file, or leave it out`);
   const { entries, repeated } = await readConfigFile(path);
   layers.push({ get: (name) => entries.get(name), label: (name) => `${name} in ${path}` });
   return { layers, warnings: repeated.map((key) => `${path} has the key ${key} twice, and only the last one counts`) };
@@ -128,7 +136,7 @@ async function valuesOf(layers: readonly Layer[]): Promise<GivenOptions> {
   return given;
 }
 
-async function firstValue(spec: Pick<OptionSpec, 'name' | 'kind'>, layers: readonly Layer[]): Promise<unknown> {
+async function firstValue(spec: Pick<OptionSpec, 'key' | 'name' | 'kind'>, layers: readonly Layer[]): Promise<unknown> {
   for (const layer of layers) {
     const value = layer.get(spec.name);
     const file = spec.kind.type === 'secrets' ? layer.get(`${spec.name}-file`) : undefined;
@@ -136,6 +144,7 @@ async function firstValue(spec: Pick<OptionSpec, 'name' | 'kind'>, layers: reado
       const label = layer.label(spec.name);
       throw new OptionError(label, `${label}: given twice, by value and by file`);
     }
+    if (isProtection(spec.key) && (value === false || value === 'false')) return false;
     if (value !== undefined) return readValue(spec, value, layer.label(spec.name));
     if (file === undefined) continue;
     const label = layer.label(`${spec.name}-file`);
@@ -172,6 +181,9 @@ function checkEnvironment(environment: Environment): void {
   for (const [name, value] of Object.entries(environment)) {
     if (name.startsWith(UTF_16_MARK))
       throw new OptionError('env', 'the env file is in UTF-16, of which Node reads no variable; save it as UTF-8');
+    const joined = JOINED_LINE.exec(value ?? '')?.[1] ?? '';
+    if (known.includes(joined))
+      throw new OptionError(joined, `${joined} is part of the value of ${name}; put it on a line of its own`);
     if (!name.startsWith('HALOD_') || known.includes(name) || isFromKubernetes(name, value)) continue;
     // Node 20 makes a name of a line without `=`, which may hold a secret
     const [before, after] = name.split(/[\s:]/);
@@ -190,8 +202,10 @@ function flagValue(flags: OptionSources['flags'], name: string): unknown {
   const read = (typed: unknown): unknown => (typeof typed === 'string' ? readTyped(typed, `--${name}`) : typed);
   const value = flags.get(name);
   if (!Array.isArray(value)) return read(value);
-  const isList = OPTIONS.some((spec) => spec.name === name && spec.kind.type === 'list');
-  return isList ? value.map(read).join() : value.map(read);
+  const type = OPTIONS.find((spec) => spec.name === name)?.kind.type;
+  // it stays a list, so that a channel called `1` is not taken for `true`
+  if (type === 'flag-or-list') return value.map(read).join().split(',');
+  return type === 'list' ? value.map(read).join() : value.map(read);
 }
 
 function environmentValue(environment: Environment, name: string): string | undefined {

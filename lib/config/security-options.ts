@@ -30,7 +30,7 @@ export const SECURITY_OPTIONS = [
     placeholder: 'NAME',
     kind: { type: 'list', itemsMax: 16 },
     default: [],
-    help: 'audience that tokens must name, or * for any; required with --token-jwks; repeatable',
+    help: 'audience that tokens must name, or * for any; required for tokens with an audience; repeatable',
   }),
   option('tokenIssuer', {
     placeholder: 'NAME',
@@ -46,13 +46,20 @@ export const SECURITY_OPTIONS = [
   option('tokenRequireChannels', {
     kind: flag,
     default: false,
-    help: 'refuse tokens without a "channels" claim, which may otherwise allow all shared channels',
+    help: 'refuse tokens without a "channels" claim',
   }),
   option('anonymous', {
-    kind: flag,
+    placeholder: 'PATTERN',
+    kind: { type: 'flag-or-list', itemsMax: 256 },
     default: null,
-    help: 'let in clients that have no login, as a node does by default',
-    negativeHelp: 'refuse every client that has neither a verified user nor an API key',
+    help: 'let visitors without a login read these channels, or without a pattern all that your app allows; repeatable',
+    negativeHelp: 'refuse visitors without a warning, and also on an open node',
+  }),
+  option('usersMay', {
+    placeholder: 'RIGHT',
+    kind: { type: 'list', itemsMax: 256 },
+    default: [],
+    help: 'what every logged-in user may do: read:PATTERN or publish:PATTERN; repeatable',
   }),
   option('authUrl', {
     placeholder: 'URL',
@@ -115,6 +122,6 @@ export const SECURITY_OPTIONS = [
   option('insecure', {
     kind: flag,
     default: false,
-    help: 'allow a node that other machines can reach to start without secrets',
+    help: 'start without secrets, and let anyone in whom no other option keeps out',
   }),
 ];

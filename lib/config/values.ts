@@ -49,6 +49,8 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
   switch (kind.type) {
     case 'flag':
       return readFlag(raw) ?? fail();
+    case 'flag-or-list':
+      return readFlag(raw) ?? readList(raw, kind.itemsMax) ?? fail();
     case 'integer': {
       const n = readNumber(raw);
       if (n === undefined || !Number.isSafeInteger(n) || n < kind.min || n > kind.max) return fail();
@@ -70,12 +72,8 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       return kind.choices.find((choice) => typeof raw === 'string' && choice === raw.toLowerCase()) ?? fail();
     case 'text':
       return isText(raw, kind.bytesMax) ? raw : fail();
-    case 'list': {
-      const items = typeof raw === 'string' ? splitList(raw) : raw;
-      if (!Array.isArray(items) || items.length > kind.itemsMax) return fail();
-      const texts = items.map((item) => (typeof item === 'string' ? item.trim() : ''));
-      return texts.every((item) => item !== '' && !CONTROL_CHARACTER.test(item)) ? texts : fail();
-    }
+    case 'list':
+      return readList(raw, kind.itemsMax) ?? fail();
     case 'channels': {
       const value = typeof raw === 'string' ? tryParseJson(raw) : raw;
       return typeof value === 'object' && value !== null && !Array.isArray(value) ? value : fail();
@@ -137,6 +135,8 @@ function describeKind(kind: OptionKind): string {
       return `one of ${kind.choices.join(', ')}`;
     case 'text':
       return `a text of at most ${kind.bytesMax} bytes without control characters`;
+    case 'flag-or-list':
+      return `true, false, or a list of at most ${kind.itemsMax} texts, none of them empty`;
     case 'list':
       return `a list of at most ${kind.itemsMax} texts, none of them empty`;
     case 'channels':
@@ -167,6 +167,13 @@ function readFlag(raw: unknown): boolean | undefined {
   if (typeof raw !== 'string') return undefined;
   if (/^(?:true|1|yes|on)$/i.test(raw)) return true;
   return /^(?:false|0|no|off)$/i.test(raw) ? false : undefined;
+}
+
+function readList(raw: unknown, itemsMax: number): string[] | undefined {
+  const items = typeof raw === 'string' ? splitList(raw) : raw;
+  if (!Array.isArray(items) || items.length > itemsMax) return undefined;
+  const texts = items.map((item) => (typeof item === 'string' ? item.trim() : ''));
+  return texts.every((item) => item !== '' && !CONTROL_CHARACTER.test(item)) ? texts : undefined;
 }
 
 function readNumber(raw: unknown): number | undefined {

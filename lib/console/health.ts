@@ -14,7 +14,7 @@ const NAMED_MAX = 3;
 
 /** At least one note, the most urgent first. */
 export function healthOf(cluster: ClusterInfo, sources: readonly SourceStatus[] = []): HealthNote[] {
-  const notes = [...outages(cluster), ...openAccess(cluster), ...stoppedSources(sources), ...risks(cluster)];
+  const notes = [...outages(cluster), ...stoppedSources(sources), ...risks(cluster)];
   if (notes.length > 0) return notes;
   const live = cluster.nodes.filter(isLive).length;
   const copies = countOf(cluster.copies, 'node');
@@ -45,14 +45,6 @@ function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<Health
 
 function failedAndNotReplaced(nodes: ClusterInfo['nodes']): ClusterInfo['nodes'] {
   return nodes.filter(({ state, replaced }) => state === 'failed' && !replaced);
-}
-
-function openAccess({ accessWarnings = [] }: ClusterInfo): HealthNote[] {
-  return accessWarnings.map((text) => ({
-    level: 'warn',
-    title: 'Check who has access',
-    advice: `${text.replace(/^./, (letter) => letter.toUpperCase()).replaceAll('`', '')}.`,
-  }));
 }
 
 function stoppedSources(sources: readonly SourceStatus[]): HealthNote[] {

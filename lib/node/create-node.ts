@@ -3,13 +3,13 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { isMainThread } from 'node:worker_threads';
 import { TIMEOUTS } from '../base/timeouts.js';
-import { completeOptions, usesTokens } from '../config/complete.js';
+import { completeOptions } from '../config/complete.js';
 import { withRepairedNames } from '../config/environment.js';
-import { lostSettings } from '../config/lost-settings.js';
+import { checkNoneLost } from '../config/lost-settings.js';
+import { isOpen, usesTokens } from '../config/openness.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { addEnvironment } from '../config/resolve.js';
 import { Core } from '../core/core.js';
-import { openDoors, PROTECTING_HOOKS } from './access/open-doors.js';
 import {
   type AppServer,
   checkPath,
@@ -41,16 +41,13 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
   readonly handleSignals?: boolean;
 }
 
+const HOOKS = ['use', 'authenticate', 'authorize', 'subscriptions', 'onPublish'] as const;
 const CREATE_NODE_ONLY_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
   'env',
   'handleSignals',
   'server',
   'path',
-  'use',
-  'authenticate',
-  'authorize',
-  'subscriptions',
-  'onPublish',
+  ...HOOKS,
 ];
 
 const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers'] as const;
@@ -67,7 +64,7 @@ const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers
  * import { createNode } from 'halod';
  *
  * const server = createServer();
- * const node = await createNode({ server, path: '/halod', handleSignals: true });
+ * const node = await createNode({ server, anonymous: ['room:*'], handleSignals: true });
  * server.listen(3000);
  *
  * await node.publish('room:1', { text: 'Hello' });
@@ -116,9 +113,12 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
   const isMounted = server !== undefined;
   const complete = isMounted
     ? mountedOptions(given, checkPath(path), server)
-    : completeOptions(given, hasLogin, CREATE_NODE_ONLY_OPTIONS);
-  // anyone may reach the app's server, so if the node cannot check who a client is, all clients are anonymous
-  const canIdentify = !isMounted || complete.insecure || usesTokens(complete) || complete.authUrl !== '';
+    : completeOptions(given, 'app', CREATE_NODE_ONLY_OPTIONS);
+  const environment = env ? withRepairedNames(process.env) : {};
+  const open = isOpen(complete, 'app', hasLogin);
+  checkNoneLost(complete, { given: { ...options, ...given }, environment, isOpen: open });
+  // a node in an app's server follows the rules for cookies, such as those for origins, even before the app has a login
+  const canIdentify = !isMounted || open || usesTokens(complete) || complete.authUrl !== '';
   const identify = authenticate || (canIdentify ? undefined : () => null);
   checkHooks(options, complete);
   const embedding = {
@@ -140,8 +140,8 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
       new Core(coreOptions(nodeOptions, identity, url, { sharesPort: sharesPort(embedding), isEmbedded: true }), ports),
     embedding,
     {
-      isApp: true,
-      accessWarnings: [...warnings, ...accessWarningsOf(options, given, complete)],
+      launcher: 'app',
+      optionWarnings: warnings,
       hasDefaultMemory: given.historyMemory === undefined,
       // `nuxt dev` starts a new thread while the old one closes
       mayHavePredecessor: mayStart !== undefined && !isMainThread,
@@ -184,15 +184,8 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
   return node;
 }
 
-function accessWarningsOf(options: CreateNodeOptions, given: GivenOptions, complete: NodeOptions): string[] {
-  const { env, server } = options;
-  const environment = env === false ? {} : withRepairedNames(process.env);
-  const sources = { environment, readsEnvironment: Boolean(env), isInAppServer: server !== undefined };
-  return [...lostSettings(given, sources), ...openDoors(complete, options)];
-}
-
 function checkHooks(hooks: CreateNodeOptions, { publishUrl }: NodeOptions): void {
-  for (const name of [...PROTECTING_HOOKS, 'subscriptions'] as const) {
+  for (const name of HOOKS) {
     const advice = name === 'use' ? '; for several, pass express().use(first, second)' : '';
     if (hooks[name] && typeof hooks[name] !== 'function')
       throw new OptionError(name, `${name}: must be a function${advice}`);
@@ -212,9 +205,7 @@ function mountedOptions(given: GivenOptions, path: string, server: AppServer): N
   if (superfluous !== undefined)
     throw new OptionError(superfluous, `${superfluous}: cannot be set together with server, which decides it`);
   const defaults = { console: false, relay: given.advertise === undefined };
-  // a client that the app does not identify is anonymous, so the options need no API key or tokens
-  const appIdentifiesClients = true;
-  const complete = completeOptions({ ...defaults, ...given }, appIdentifiesClients, CREATE_NODE_ONLY_OPTIONS);
+  const complete = completeOptions({ ...defaults, ...given }, 'app', CREATE_NODE_ONLY_OPTIONS);
   checkSeeds(complete);
   return { ...complete, seeds: complete.seeds.map((seed) => seedUrl(seed, path, hasTls(server))) };
 }

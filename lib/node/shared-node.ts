@@ -1,8 +1,7 @@
 /** One node for each path in a process, however often a framework loads the module that asks for it. */
-import { protectingOptions, protects } from '../config/lost-settings.js';
+import { isBlank, PROTECTIONS } from '../config/lost-settings.js';
 import { OptionError } from '../config/options.js';
 import { addEnvironment } from '../config/resolve.js';
-import { PROTECTING_HOOKS } from './access/open-doors.js';
 import { StandInServer } from './app/stand-in-server.js';
 import { type CreateNodeOptions, createNodeWhen } from './create-node.js';
 import { DEFAULT_PATH } from './entrances/server/embedding.js';
@@ -55,16 +54,7 @@ export async function sharedNode({ path = DEFAULT_PATH, ...options }: SharedNode
     if (nodes.get(path)?.options === reloadable) nodes.delete(path);
   });
   nodes.set(path, { node, options: reloadable });
-  warnOfNodeWithoutOptions(nodes);
   return node;
-}
-
-/** An app that has set `path` may call `sharedNode()` elsewhere to get its node, and so start a second one that is open. */
-function warnOfNodeWithoutOptions(nodes: ReadonlyMap<string, Shared>): void {
-  const atDefault = nodes.get(DEFAULT_PATH);
-  if (atDefault === undefined || nodes.size === 1 || hasOptions(atDefault) || isBuild()) return;
-  const text = `sharedNode() without options has started a node of its own at ${DEFAULT_PATH}, which anyone can read; pass the \`path\` of your other node, or \`anonymous: true\` if you want both`;
-  atDefault.node.then((node) => warn(node, text)).catch(() => undefined);
 }
 
 function hasOptions({ options }: Shared): boolean {
@@ -98,11 +88,12 @@ async function addsProtection(later: SharedNodeOptions, first: SharedNodeOptions
 
 /** The names of the hooks, schemas and options that keep clients or their messages out. */
 async function protectionsOf(options: SharedNodeOptions): Promise<string[]> {
-  const given = options.env ? (await addEnvironment(options, process.env)).given : options;
+  const all: SharedNodeOptions = options.env ? (await addEnvironment(options, process.env)).given : options;
   return [
-    ...PROTECTING_HOOKS.filter((name) => options[name]),
+    ...PROTECTIONS.filter((name) => name !== 'channels' && name !== 'apiKey' && all[name] && !isBlank(all[name])),
     ...Object.entries(options.channels ?? {}).flatMap(([pattern, rule]) => (rule?.schema ? `schema ${pattern}` : [])),
-    ...protectingOptions(true).flatMap(({ key }) => (protects(given, key) ? key : [])),
+    ...(all.anonymous === true ? [] : ['visitors limited']),
+    ...(all.anonymous ? [] : ['visitors refused']),
   ];
 }
 

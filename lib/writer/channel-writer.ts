@@ -4,7 +4,6 @@
  */
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
-import { textOfThrown } from '../base/thrown.js';
 
 /** The options of `writable`. */
 export interface WritableOptions {
@@ -214,9 +213,11 @@ function codeOf(error: unknown): string {
   return error instanceof HalodError ? error.code : '';
 }
 
+/** Readers see the reason. Only a text or a `HalodError` is meant for them; other errors may come from a provider or a database, and name an account. */
 function reasonOf(reason: unknown): string {
-  if (reason === undefined) return 'aborted';
-  return textOfThrown(reason).slice(0, REASON_CHARACTERS_MAX);
+  const text = reason instanceof HalodError ? reason.message : reason;
+  if (typeof text === 'string') return text.slice(0, REASON_CHARACTERS_MAX);
+  return reason === undefined ? 'aborted' : 'the stream has failed';
 }
 
 /** Only text and bytes can be split. */

@@ -141,7 +141,7 @@ for (const [count, down, options] of [
 
 test('a node that has not found its cluster gives no backup', async (t) => {
   const [own, seed] = [await freePort(), await freePort()];
-  const node = start(['start', '--port', `${own}`, '--seed', `127.0.0.1:${seed}`]);
+  const node = start(['dev', '--port', `${own}`, '--seed', `127.0.0.1:${seed}`]);
   t.teardown(() => node.kill('SIGKILL'));
   await node.logged(/connection refused/);
   const file = await lastGoodFile(t);

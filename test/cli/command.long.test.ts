@@ -191,7 +191,7 @@ test('start --json prints the ready event first, and exits with 0 after SIGTERM'
 test('a port that is taken is reported, with exit code 2', async (t) => {
   const node = await createNode({ port: 0 });
   const { port } = new URL(node.url);
-  const { code, stderr } = await run(['start', '--port', port]);
+  const { code, stderr } = await run(['dev', '--port', port]);
   t.is(code, 2);
   t.regex(stderr, new RegExp(`${port} is already in use; choose another port \\(port-taken\\)`));
   await node.close();

@@ -6,7 +6,7 @@ import { run } from './running.js';
 test('a fatal error has an event and a time, and also goes to stderr', async (t) => {
   const { port } = new URL((await startNode(t)).url);
   const failures = {
-    'port-taken': await run(['start', '--port', port], { environment: { HALOD_JSON: 'true' } }),
+    'port-taken': await run(['dev', '--port', port], { environment: { HALOD_JSON: 'true' } }),
     'bad-option': await run(['--json', '--port', 'none']),
     'bad-usage': await run(['cluster', 'none', '--json']),
   };

@@ -167,8 +167,12 @@ test('the command to add a node repeats all that decides what is kept, and no se
   const channels = { "it's:*": { history: 7, schema: { '~standard': { validate: () => ({}) } } } };
   const given = { history: 5_000, historyAge: '7d', channels, apiKey: 'k'.repeat(32), data: '/no/such folder/' };
   t.is(
-    addOneCommand(completeOptions({ ...given, historyMemory: 512 * MiB, fsync: 'always' }), 'http://[::1]:7400'),
-    `halod start --port 0 --seed '[::1]:7400' --history 5000 --history-age 7d --channels '{"it'\\''s:*":{"history":7}}' ` +
+    addOneCommand(
+      completeOptions({ ...given, historyMemory: 512 * MiB, fsync: 'always' }),
+      'http://[::1]:7400',
+      'start',
+    ),
+    `halod start --port 7401 --seed '[::1]:7400' --history 5000 --history-age 7d --channels '{"it'\\''s:*":{"history":7}}' ` +
       "--history-memory 512MiB --data '/no/such folder-2' --fsync always",
   );
 });

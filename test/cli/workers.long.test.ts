@@ -24,7 +24,7 @@ interface Ready {
 }
 
 async function startGroup(...flags: string[]): Promise<{ child: ChildProcess; ready: Ready }> {
-  const child = spawn(process.execPath, [MAIN, 'start', '--port', '0', '--json', '--slots', '64', ...flags], {
+  const child = spawn(process.execPath, [MAIN, 'dev', '--port', '0', '--json', '--slots', '64', ...flags], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   for await (const line of createInterface({ input: child.stdout! })) {

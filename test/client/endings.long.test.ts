@@ -64,7 +64,7 @@ for (const [method, code, endAccess] of [
   ['revoke', 'unauthorized', (node: Node) => node.revoke({ user: 'bob' })],
 ] as const) {
   test(`after ${method}, a reader's loop throws, so that half an answer does not look complete`, async (t) => {
-    const [node] = await startCluster(t, 1, { tokenSecret: SECRET });
+    const [node] = await startCluster(t, 1, { usersMay: ['read:*', 'publish:*'], tokenSecret: SECRET });
     const client = connect(node!.url, { token: await createToken({ user: 'bob', secret: SECRET }) });
     t.teardown(() => client.close());
     const answer = client.subscribe('answer');

@@ -229,7 +229,11 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
   });
 
   test.serial(`${transport}: a user who is known by a cookie resumes her own channel`, async (t) => {
-    const { node, client } = await start(t, { authenticate: () => ({ user: 'alice' }) }, { transports });
+    const { node, client } = await start(
+      t,
+      { usersMay: ['read:*', 'publish:*'], authenticate: () => ({ user: 'alice' }) },
+      { transports },
+    );
     await client.ready();
     const read = new Promise<Message>((resolve) => client.on('message', resolve));
     await node.publish('@alice', 'read');

@@ -62,7 +62,7 @@ test('a call that only apps may make has the subcode `needs-api-key`', async (t)
 
 test('an error that may be due to a wrong or missing API key says "API key"', async (t) => {
   const refuse = (): never => {
-    throw new Error('no session');
+    throw Object.assign(new Error('no session'), { retry: false });
   };
   for (const options of [
     {},

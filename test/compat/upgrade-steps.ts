@@ -9,6 +9,30 @@ export interface UpgradeStep {
   readonly removes?: readonly string[];
 }
 
+const toDev = (page: string, flag: string) => ({ page, before: `halod start ${flag}`, after: `halod dev ${flag}` });
+
 export const UPGRADE_STEPS: readonly UpgradeStep[] = [
+  {
+    title: 'Run `halod dev`, or give `halod start` credentials.',
+    edits: [
+      toDev('README.md', '--port'),
+      toDev('docs/getting-started.md', '--port'),
+      toDev('docs/messages.md', '--history'),
+      toDev('docs/messages.md', '--message-size'),
+      toDev('docs/presence.md', '--events-url'),
+      toDev('docs/sockets.md', '--socket'),
+      toDev('docs/sources.md', '--config'),
+      toDev('docs/storage.md', '--data'),
+    ],
+  },
+  {
+    title: 'Stop reading `accessWarnings`.',
+    removes: [
+      'export halod ClusterInfo.accessWarnings',
+      'export halod Node.options.anonymous: is only boolean, null',
+      'export halod NodeCore.cluster().accessWarnings',
+      'route GET /v1/cluster answer.accessWarnings',
+    ],
+  },
   { title: 'Replace `node.share`.', removes: ['export halod Node.share'] },
 ];

@@ -1,4 +1,4 @@
-/** A setting that keeps clients out is never lost without a word. */
+/** A setting that keeps clients out never opens a door by getting lost. */
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { Environment } from '../../lib/config/environment.js';
-import { lostSettings } from '../../lib/config/lost-settings.js';
 import { addEnvironment, resolveOptions } from '../../lib/config/resolve.js';
+import { createNode } from '../../lib/node/create-node.js';
+import { call } from '../node/running.js';
 
 const SECRET = 'a secret of sufficient length';
 const LINE = `HALOD_TOKEN_SECRET=${SECRET}`;
@@ -26,7 +27,12 @@ async function environmentOf(t: ExecutionContext, content: string | Buffer): Pro
 }
 
 async function warningsOf(environment: Environment, flags: object = {}, configFile?: string): Promise<string> {
-  const { warnings } = await resolveOptions({ flags: new Map(Object.entries(flags)), environment, configFile });
+  const { warnings } = await resolveOptions({
+    launcher: 'dev',
+    flags: new Map(Object.entries(flags)),
+    environment,
+    configFile,
+  });
   return warnings.join('\n');
 }
 
@@ -58,10 +64,11 @@ test('an env file in UTF-16 is refused', async (t) => {
   await t.throwsAsync(addEnvironment({}, environment), { message: /UTF-16.*save it as UTF-8/ });
 });
 
-test('a variable that was appended to the last line of an env file gets a warning', async (t) => {
-  const warnings = await warningsOf(await environmentOf(t, `DATABASE=shop${LINE}\n`));
-  t.regex(warnings, /HALOD_TOKEN_SECRET is part of the value of DATABASE/);
-  t.false(warnings.includes(SECRET));
+test('a variable that was appended to the last line of an env file is refused', async (t) => {
+  await t.throwsAsync(warningsOf(await environmentOf(t, `DATABASE=shop${LINE}\n`)), {
+    message: 'HALOD_TOKEN_SECRET is part of the value of DATABASE; put it on a line of its own',
+  });
+  t.is(await warningsOf({ npm_lifecycle_script: 'HALOD_PORT=1 node a && MY_HALOD_PORT=1 node b' }), '');
 });
 
 test('an undefined option does not hide the secret in the environment', async (t) => {
@@ -69,14 +76,39 @@ test('an undefined option does not hide the secret in the environment', async (t
   t.deepEqual(given.tokenSecret, [SECRET]);
 });
 
-test('an empty or misspelt variable, an empty flag and a repeated key each get a warning', async (t) => {
-  for (const name of ['ANONYMOUS', 'AUTH_URL', 'TOKEN_JWKS', 'PUBLISH_URL', 'ORIGIN', 'ADMIN_PORT', 'CONFIG'])
-    t.regex(await warningsOf({ [`HALOD_${name}`]: '' }), new RegExp(`HALOD_${name} is empty`));
-  for (const name of ['halod_token_secret', 'HALOD-TOKEN-SECRET', 'HALO_TOKEN_SECRET_FILE', 'set HALOD_TOKEN_SECRET'])
-    t.regex(await warningsOf({ [name]: SECRET }), /without the option --token-secret.*write HALOD_TOKEN_SECRET$/);
-  t.regex(await warningsOf({}, { 'auth-url': '' }), /without the option --auth-url, because it has no value/);
-  t.regex(await warningsOf({}, {}, ''), /--config is empty/);
-  t.regex(await warningsOf({}, { 'token-require-channels': true }), /has no effect/);
+test('an empty variable or flag stops the start if the node would let in more, and false means none', async (t) => {
+  for (const name of ['ANONYMOUS', 'AUTH_URL', 'TOKEN_JWKS', 'PUBLISH_URL', 'ADMIN_PORT', 'MUTUAL_TLS']) {
+    await t.throwsAsync(warningsOf({ [`HALOD_${name}`]: '' }), { message: new RegExp(`^HALOD_${name}: is empty`) });
+    t.is(await warningsOf({ [`HALOD_${name}`]: 'false' }), '');
+  }
+  await t.throwsAsync(warningsOf({}, { 'publish-url': '' }), { message: /^--publish-url: is empty/ });
+  await t.throwsAsync(warningsOf({}, {}, ''), { message: /^--config: is empty/ });
+  await t.throwsAsync(warningsOf({ HALOD_CONFIG: '' }), { message: /^HALOD_CONFIG: is empty/ });
+  await t.throwsAsync(warningsOf({}, {}, await fileWith(t, '{"publish-url": ""}')), {
+    message: /publish-url: is empty/,
+  });
+  t.is(await warningsOf({ HALOD_TOKEN_JWKS: '', HALOD_ANONYMOUS: '', HALOD_TOKEN_SECRET: SECRET }), '');
+});
+
+test('a hook or option of an app that is undefined stops the start, and false means none', async (t) => {
+  const narrowing = ['use', 'authorize', 'onPublish', 'channels', 'publishUrl'];
+  for (const name of [...narrowing, 'authenticate', 'tokenSecret', 'apiKey']) {
+    await t.throwsAsync(createNode({ port: 0, [name]: undefined }), { name: 'OptionError', message: /is empty/ }, name);
+    await (await createNode({ port: 0, [name]: false })).close();
+  }
+  for (const name of ['origins', 'tokenAudience', 'tokenIssuer'])
+    await t.throwsAsync(createNode({ port: 0, tokenSecret: SECRET, [name]: undefined }), { message: /is empty/ }, name);
+  await t.throwsAsync(createNode({ port: 0, onPublish: null as never }), { message: /^onPublish: is empty/ });
+});
+
+test('a node that stays closed without a secret starts', async (t) => {
+  const lost = { tokenSecret: undefined, apiKey: undefined, clusterSecret: undefined } as object;
+  const node = await createNode({ port: 0, anonymous: false, ...lost });
+  t.teardown(() => node.close());
+  t.is((await call(node, '/v1/history/news')).status, 401);
+});
+
+test('a repeated key gets a warning', async (t) => {
   const config = await fileWith(t, '{"anonymous": false, "channels": {"a": {}, "b": {}}, "anonymous": true}');
   t.regex(await warningsOf({}, {}, config), /^\S+ has the key "anonymous" twice[^\n]*$/);
 });
@@ -85,11 +117,4 @@ test('ordinary settings get no warning', async (t) => {
   const config = await fileWith(t, '{"zone": "\\"zone\\": {", "channels": {"a": {"keys": 1}, "b": {"keys": 1}}}');
   const environment = { HALOD_TOKEN_SECRET: SECRET, HALOD_ANONYMOUS: 'false', HALOD_SEED: '', NEXT_AUTH_URL: 'x' };
   t.is(await warningsOf(environment, { 'token-require-channels': true }, config), '');
-});
-
-test('an app that has forgotten env: true gets a warning, unless the variable opens nothing', (t) => {
-  const environment = { HALOD_TOKEN_SECRET: SECRET, HALOD_API_KEY: SECRET };
-  const sources = { environment, readsEnvironment: false, isInAppServer: true };
-  t.regex([...lostSettings({}, sources)].join('\n'), /^[^\n]*ignores HALOD_TOKEN_SECRET; add `env: true`[^\n]*$/);
-  t.deepEqual([...lostSettings({ tokenSecret: SECRET }, sources)], []);
 });

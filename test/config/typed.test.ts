@@ -31,7 +31,7 @@ async function fileWith(t: ExecutionContext, content: string | Buffer): Promise<
 }
 
 async function resolve(flags: object, environment: Record<string, string> = {}): Promise<NodeOptions> {
-  return (await resolveOptions({ flags: new Map(Object.entries(flags)), environment })).options;
+  return (await resolveOptions({ launcher: 'dev', flags: new Map(Object.entries(flags)), environment })).options;
 }
 
 test('a file in another encoding is refused, with the cause', async (t) => {

@@ -43,7 +43,7 @@ testWithChromium('the overview charts the cluster without the internet, and mark
 
 testWithChromium('the overview of two nodes gives one number of copies, and lists a restarted node once', async (t) => {
   const first = await startNode(t, { console: true });
-  const options = { port: await freePort(), seeds: [first.url] };
+  const options = { insecure: true, port: await freePort(), seeds: [first.url] };
   const crashed = await startNode(t, options);
   await crashed.close({ drain: false });
   await until(() => first.core.membership.get(crashed.id)?.state === 'failed', 'the failure');

@@ -42,7 +42,11 @@ async function prepare(t: ExecutionContext, answers: (Endpoint[] | null)[]): Pro
   await writeFile(env.TOKEN_FILE, 'the-token');
   await writeFile(env.API_KEY_FILE, '# since May\r\nthe-new-key\r\nthe-old-key\r\n');
   await promisify(execFile)(process.execPath, ['examples/deploy/kubernetes/files/prepare.mjs'], { env });
-  const { options } = await resolveOptions({ flags: new Map(), environment: { HALOD_CONFIG: env.CONFIG_FILE } });
+  const { options } = await resolveOptions({
+    launcher: 'dev',
+    flags: new Map(),
+    environment: { HALOD_CONFIG: env.CONFIG_FILE },
+  });
   return { zone: options.zone, key };
 }
 

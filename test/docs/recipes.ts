@@ -36,10 +36,15 @@ export function hasLogin(code: string): boolean {
   return /\b(?:authenticate|tokenSecret|tokenJwks|authUrl)\b/.test(withoutComments(code));
 }
 
-/** The arguments of each `halod start` in a shell script. */
+/** The command and the arguments of each `halod start` and `halod dev` in a shell script. */
 export function startCommandsIn(script: string): string[][] {
-  const commands = script.replaceAll('\\\n', '').matchAll(/^(?:npx )?halod start ([^#\n]*)/gm);
-  return Array.from(commands, ([, words]) => words!.trim().split(/ +/));
+  const commands = script.replaceAll('\\\n', '').matchAll(/^(?:npx )?halod ((?:start|dev) [^#\n]*)/gm);
+  return Array.from(commands, ([, words]) =>
+    words!
+      .trim()
+      .split(/ +/)
+      .map((word) => word.replaceAll("'", '')),
+  );
 }
 
 const AsyncFunction = (async () => undefined).constructor as FunctionConstructor;

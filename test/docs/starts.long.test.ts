@@ -50,7 +50,7 @@ for (const { page, section, code } of programs)
   });
 
 for (const { page, words } of commands)
-  test.serial(`${page}: halod start ${words.join(' ')}`, async (t) => {
+  test.serial(`${page}: halod ${words.join(' ')}`, async (t) => {
     const folder = await emptyFolder(t);
     const app = await listen(
       t,
@@ -66,7 +66,7 @@ for (const { page, words } of commands)
       await writeFile(join(folder, word), `${SECRET}${flag}`);
     }
     // not port 0, on which a node may do without what it needs elsewhere
-    const command = nodeCommand([...args, '--port', String(await freePort())]);
+    const command = nodeCommand([...args.slice(1), '--port', String(await freePort())]).with(2, args[0]!);
     const node = await startNodeProcess(command, { readyTimeoutMs: PATIENCE_MS });
     t.teardown(() => node.kill('SIGKILL'));
     const headers = words.includes('--api-key-file') ? { authorization: `Bearer ${SECRET}--api-key-file` } : {};

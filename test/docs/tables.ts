@@ -69,15 +69,16 @@ function lastCell(rows: readonly Row[], firstCell: string): string {
 }
 
 function optionRow(spec: OptionSpec): Row {
-  const isOn = spec.default === true || spec.negativeHelp !== undefined;
+  const isOn = spec.default === true;
   const flag = isOn ? `--no-${spec.name}` : `--${spec.name} ${spec.placeholder}`.trim();
   const choices = spec.kind.type === 'choice' ? ` (${spec.kind.choices.map(code).join(', ')})` : '';
-  const help = isOn ? (spec.negativeHelp ?? `do not ${spec.help}`) : spec.help;
+  const help = isOn ? `do not ${spec.help}` : spec.help;
   return [code(flag), code(isOn ? `${spec.key}: false` : spec.key), defaultOf(spec), prose(help) + choices];
 }
 
 function defaultOf(spec: OptionSpec): string {
   if (spec.kind.type === 'flag') return '';
+  if (spec.kind.type === 'flag-or-list') return code('false');
   if (spec.kind.type === 'bytes') return formatBytes(spec.default as number);
   if (spec.kind.type === 'duration') return formatDuration(spec.default as number);
   // `null`, [] and {} stay blank

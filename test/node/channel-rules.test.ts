@@ -64,7 +64,7 @@ test('a rule that keeps more messages than the node also raises the limit in byt
 
 test('rules can be JSON text or objects in code, and a mistake is reported', async (t) => {
   const json = '{"answer:*": {"history": 20000, "history-age": "1d", "presence": false}}';
-  const { options } = await resolveOptions({ flags: new Map([['channels', json]]), environment: {} });
+  const { options } = await resolveOptions({ launcher: 'dev', flags: new Map([['channels', json]]), environment: {} });
   const read = { pattern: 'answer:*', history: 20_000, historyAge: 86_400_000, presence: false };
   t.deepEqual(readChannelPatterns(options.channels), [read]);
   t.deepEqual(readChannelPatterns({ a: { historyAge: '1h', historyBytes: '2MiB' } }), [

@@ -3,8 +3,7 @@
 import type { ExecutionContext } from 'ava';
 import { type RawData, WebSocket } from 'ws';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
-import type { GivenOptions } from '../../lib/config/options.js';
-import { createNode } from '../../lib/node/create-node.js';
+import { type CreateNodeOptions, createNode } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
 import type { ServerMessage } from '../../lib/wire/messages.js';
 
@@ -18,14 +17,18 @@ export const LASTING_TIMEOUT_MS = TIMEOUTS.lastingMs + 2 * TIMEOUT_MS;
 /** A longer pause between two checks was a stall of this process, and counts only this much towards a timeout. */
 const COUNTED_PAUSE_MS_MAX = 100;
 
-export async function startNode(t: ExecutionContext, options: GivenOptions = {}): Promise<Node> {
+export async function startNode(t: ExecutionContext, options: CreateNodeOptions = {}): Promise<Node> {
   const node = await createNode({ port: 0, ...options });
   t.teardown(() => node.close({ drain: false }));
   return node;
 }
 
 /** Starts a cluster, and resolves once it has settled. */
-export async function startCluster(t: ExecutionContext, count: number, options: GivenOptions = {}): Promise<Node[]> {
+export async function startCluster(
+  t: ExecutionContext,
+  count: number,
+  options: CreateNodeOptions = {},
+): Promise<Node[]> {
   const nodes = [await startNode(t, options)];
   while (nodes.length < count) nodes.push(await startNode(t, { ...options, seeds: [nodes[0]!.url] }));
   await untilSettled(nodes);

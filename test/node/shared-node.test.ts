@@ -40,7 +40,7 @@ function setVariable(t: ExecutionContext, name: string, value: string): void {
 }
 
 test.serial('a node that is older than the server takes its first upgrade, and outlives its restart', async (t) => {
-  const node = await share(t);
+  const node = await share(t, { anonymous: ['news'] });
   const published = node.publish('news', 'early');
   const first = await listen(t);
   await published;
@@ -70,7 +70,7 @@ test.serial(
 
 test.serial('the request during which a framework loads the node is answered by the node', async (t) => {
   const app = await listen(t, async (_, response) => {
-    await share(t, { authenticate: () => ({ user: 'alice' }) });
+    await share(t, { usersMay: ['read:*', 'publish:*'], authenticate: () => ({ user: 'alice' }) });
     response.writeHead(404).end();
   });
   const init = { method: 'POST', headers: { 'content-type': 'application/json' }, redirect: 'follow' } as const;
@@ -94,8 +94,9 @@ test.serial('a reload replaces hooks and schemas, and names the options that nee
       request.user = `user${n}`;
       next();
     },
+    usersMay: ['read:*', 'publish:*'],
     authenticate: ({ user }) => ({ user }),
-    onPublish: ({ user }, _, data) => `${user} ${data} hook${n}`,
+    onPublish: ({ user }, _, data) => ({ data: `${user} ${data} hook${n}` }),
     channels: { news: { schema: z.string().transform(() => `schema${n}`) } },
   });
   const copy = (await import(`${MODULE}?copy`)) as { sharedNode: typeof sharedNode };
@@ -122,22 +123,8 @@ test.serial('a reload replaces hooks and schemas, and names the options that nee
 test.serial('after a call without options, a call with a login fails, and the node refuses all clients', async (t) => {
   const app = await listen(t);
   await (await share(t)).publish('room', 'private');
-  const socket = new TestSocket(t, `${app.url}/v1/ws?channel=room`);
-  await socket.waitFor('subscribed');
   await t.throwsAsync(sharedNode({ authenticate: () => null }), { message: /an earlier call had no options/ });
-  await socket.waitForClose();
   t.is((await call(app, '/v1/history/room')).status, 503);
-});
-
-test.serial('a call without options warns if it starts an open node beside one with a path', async (t) => {
-  await listen(t);
-  await share(t, { path: '/app/halod', anonymous: false });
-  const warnings: string[] = [];
-  const onWarning = ({ message }: Error) => warnings.push(message);
-  process.on('warning', onWarning);
-  t.teardown(() => void process.off('warning', onWarning));
-  await share(t);
-  await t.notThrowsAsync(until(() => /without options.*which anyone can read/.test(warnings.join()), 'the warning'));
 });
 
 for (const [what, added, status] of [
@@ -156,11 +143,15 @@ for (const [what, added, status] of [
     t.is((await call(app, '/v1/history/room')).status, status);
   });
 
-test.serial('a failing async check of zod refuses the message, and leaves no unhandled rejection', async (t) => {
+test.serial('a failing async check of zod stores nothing, and leaves no unhandled rejection', async (t) => {
   const app = await listen(t);
   const schema = z.string().refine(() => Promise.reject(new Error('the database is down')));
-  await share(t, { authenticate: () => ({ user: 'alice' }), channels: { news: { schema } } });
-  t.is((await post(app, '/v1/publish', { channel: 'news', data: '' })).body.error.code, 'refused');
+  await share(t, {
+    usersMay: ['read:*', 'publish:*'],
+    authenticate: () => ({ user: 'alice' }),
+    channels: { news: { schema } },
+  });
+  t.is((await post(app, '/v1/publish', { channel: 'news', data: '' })).body.error.code, 'unavailable');
 });
 
 test.serial('a call with a wrong option leaves the path free for the corrected one', async (t) => {

@@ -44,7 +44,7 @@ async function main() {
     const response = await fetch(node.url + path, { headers: { authorization: 'Bearer ' + apiKey } });
     assert(response.ok && (await response.text()).includes(text), path);
   }
-  const client = halod.connect(node.url, { token: await createToken({ user: 'bob', secret }), transports: ['websocket'] });
+  const client = halod.connect(node.url, { token: await createToken({ user: 'bob', secret, channels: { sub: ['*'], pub: ['*'] } }), transports: ['websocket'] });
   await client.publish('room', 'ws would give a long text to its native helper'.repeat(9));
   await client.close();
   console.log(await app(halod, node.url, { apiKey }));

@@ -17,7 +17,7 @@ async function prepareNodes(t: ExecutionContext): Promise<{ readonly url: string
   return ports.map((port, i) => ({
     url: `http://127.0.0.1:${port}`,
     start: async () => {
-      const place = { name: `n${i}`, prefix: [], options: ['--port', String(port)] };
+      const place = { name: `n${i}`, prefix: [], options: ['--port', String(port), '--insecure'] };
       const options = ['--data', join(directory, `n${i}`), '--slots', '64', ...seeds];
       const node = await TortureNode.start({ place, options });
       t.teardown(() => node.kill());

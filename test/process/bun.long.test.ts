@@ -60,7 +60,7 @@ async function untilTheyShareSlots(nodes: readonly NodeProcess[]): Promise<void>
 async function read(t: ExecutionContext, urls: string[], transport: (typeof TRANSPORTS)[number]): Promise<string[]> {
   const client = connect(urls, {
     transports: [transport],
-    token: await createToken({ user: transport, secret: SECRET }),
+    token: await createToken({ user: transport, secret: SECRET, channels: ['*'] }),
   });
   t.teardown(() => client.close());
   const got: string[] = [];

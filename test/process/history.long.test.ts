@@ -48,7 +48,16 @@ class RestartableNode {
   async start(seeds: readonly RestartableNode[] = [], prefix: readonly string[] = []): Promise<void> {
     // with port 0, another test could get the port while the node is down
     this.#port ||= await freePort();
-    const options = ['--host', '127.0.0.1', '--port', `${this.#port}`, '--data', this.#data, ...this.#options];
+    const options = [
+      '--insecure',
+      '--host',
+      '127.0.0.1',
+      '--port',
+      `${this.#port}`,
+      '--data',
+      this.#data,
+      ...this.#options,
+    ];
     const seedOptions = seeds.filter((seed) => seed !== this).flatMap(({ url }) => ['--seed', url]);
     this.#process = await TortureNode.start({ place: { name: this.name, prefix, options }, options: seedOptions });
   }

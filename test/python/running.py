@@ -55,7 +55,8 @@ def call(method, url, body=None, key=None):
 
 
 def token_of(user, **claims):
-    return jwt.encode({"sub": user, "iat": int(time.time()), "exp": int(time.time()) + 3600, **claims}, SECRET)
+    times = {"iat": int(time.time()), "exp": int(time.time()) + 3600}
+    return jwt.encode({"sub": user, "channels": ["*"], **times, **claims}, SECRET)
 
 
 def add_jobs(url, count, **settings):

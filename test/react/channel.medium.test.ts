@@ -310,7 +310,7 @@ test.serial("another user's message with the same id is not taken for the pendin
     release = resolve;
   });
   const room = await open(t, createElement(List, {}), 0, {
-    onPublish: (_who, _channel, data) => released.then(() => data),
+    onPublish: () => released.then(() => true),
   });
   await untilShows(t, room, 'connected ');
   await room.node.publish('room', 1, { id: 'same', as: 'bob' });
@@ -326,7 +326,7 @@ test.serial('after a reload, the messages in the outbox are pending until they a
   let isOnline = false;
   const node = await createNode({
     port: 0,
-    onPublish: (_who, _channel, data) => until('online', () => isOnline).then(() => data),
+    onPublish: () => until('online', () => isOnline).then(() => true),
   });
   t.teardown(() => node.close());
   const options = { user: 'alice', outbox: new MemoryStorage() };

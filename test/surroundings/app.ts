@@ -33,7 +33,7 @@ async function app(halod, url, options = {}) {
 export const APP_RESULT = '[{"isTyping":true},"bad-request",{"camelCase":"ü"},[1,2],1,true]';
 
 export async function startNode(t: ExecutionContext, apiKey: string[] = []): Promise<string> {
-  const node = await createNode({ port: 0, apiKey });
+  const node = await createNode({ port: 0, apiKey: apiKey.length > 0 && apiKey });
   t.teardown(() => node.close({ drain: false }));
   return node.url;
 }

@@ -50,7 +50,9 @@ for (const block of blocks.filter(({ code }) => startsNode(code) && hasLogin(cod
 
 // the commands for a cluster name the addresses and files of a real machine
 for (const { page, section, code } of blocks)
-  for (const args of startCommandsIn(code).filter((words) => words.includes('secret')))
+  for (const args of startCommandsIn(code).filter(
+    (words) => words.includes('secret') && !words.includes('--users-may') && !words.includes('--data'),
+  ))
     test(`${page}, "${section}": only a token that lists a room reads it`, async (t) => {
       const url = await startCommand(t, args, 'room:1');
       const recipe = blockWith('docs/access.md', 'createToken(');
@@ -58,7 +60,8 @@ for (const { page, section, code } of blocks)
       const carol = await createToken({ user: 'carol', secret: SECRET, channels: ['room:2'] });
       await expectPrivate(t, url, 'room:1', withToken(alice), withToken(carol));
       const unlimited = await createToken({ user: 'carol', secret: SECRET });
-      t.deepEqual(await tryReading(url, 'room:1', withToken(unlimited)), refusedAs('unauthorized'));
+      const refusal = args.includes('--token-require-channels') ? 'unauthorized' : 'forbidden';
+      t.deepEqual(await tryReading(url, 'room:1', withToken(unlimited)), refusedAs(refusal));
     });
 
 testWithPythonTools("a token of the recipe for Python reads only its user's order", async (t) => {
@@ -203,7 +206,7 @@ async function startCommand(t: ExecutionContext, args: readonly string[], room: 
   const folder = await mkdtemp(join(tmpdir(), 'halod-logins-'));
   t.teardown(() => rm(folder, { recursive: true }));
   await Promise.all([writeFile(join(folder, 'secret'), SECRET), writeFile(join(folder, 'key'), API_KEY)]);
-  const words = args.map((word) => (word === 'secret' || word === 'key' ? join(folder, word) : word));
+  const words = args.slice(1).map((word) => (word === 'secret' || word === 'key' ? join(folder, word) : word));
   const node = await startNodeProcess(nodeCommand([...words, '--port', '0']), { readyTimeoutMs: PATIENCE_MS });
   t.teardown(() => node.kill('SIGKILL'));
   await post(node, '/v1/publish', { channel: room, data: TEXT }, { authorization: `Bearer ${API_KEY}` });

@@ -1,4 +1,5 @@
 /** The manual's recipe for Better Auth, on two servers that share a PostgreSQL database, with pages in Chromium. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,6 +9,7 @@ import pg from 'pg';
 import type { Browser, Page } from 'playwright-core';
 import { ARE_INSTALLED, HOW_TO_INSTALL, PASSWORD, type Server, startPostgres } from '../../bench/sources/servers.js';
 import { type CreateNodeOptions, createNode, type Node, toRequest } from '../../lib/index.js';
+import type { Authenticate } from '../../lib/node/access/auth/hooks.js';
 import { launch, PAGE_TIMEOUT_MS } from '../console/chromium.js';
 import { evaluate, readBlocks } from '../docs/recipes.js';
 import { testsThatNeed } from '../needs.js';
@@ -179,7 +181,7 @@ async function startSite(t: ExecutionContext, seeds: readonly string[], authOpti
       seeds,
       authenticate: (request) => {
         socketsOfPages.add(request.socket);
-        return options.authenticate!(request);
+        return (options.authenticate as Authenticate)(request);
       },
     });
   const names = { createNode: join, toRequest, auth, server };

@@ -12,5 +12,6 @@ await createNode({
   seeds: port === seedPort ? [] : [`127.0.0.1:${seedPort}`],
   apiKey: API_KEY,
   authenticate: ({ url }) => ({ user: new URL(url!, 'http://app').searchParams.get('user') ?? 'app' }),
+  usersMay: ['read:*', 'publish:*'],
 });
 server.listen(Number(port), '127.0.0.1');

@@ -28,7 +28,8 @@ export interface TortureNetwork {
 
 /** A place for a node on 127.0.0.1, at a port that the system chooses. */
 export function loopbackPlace(name: string): Place {
-  return { name, prefix: [], options: ['--host', '127.0.0.1', '--port', '0'] };
+  // `--insecure`, because a node may restart on its port, or be of another release
+  return { name, prefix: [], options: ['--host', '127.0.0.1', '--port', '0', '--insecure'] };
 }
 
 /** All processes use 127.0.0.1, so nothing can be cut off. */

@@ -88,7 +88,7 @@ async function runPhases(testbed: TortureTestbed, pods: PodSet, options: Scenari
   const users = await Users.connect(testbed, count, MESSAGES_PER_SECOND, { urls: [url], via: 'http', secrets });
   await users.publisher.startPublishing();
   await pause(BETWEEN_CHANGES_MS);
-  const tokenOf = (user: string) => secrets && createToken({ user, secret: secrets.tokenSecret });
+  const tokenOf = (user: string) => secrets && createToken({ user, secret: secrets.tokenSecret, channels: ['*'] });
   const tokens = await Promise.all(Array.from({ length: VISITORS }, (_, i) => tokenOf(`visitor${i}`)));
   const visitors = tokens.map((token) => openVisitor(url, token));
   await runPhase('3 → 6 pods', () => scaledTo(6));

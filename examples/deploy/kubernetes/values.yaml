@@ -12,8 +12,6 @@ imagePullSecrets: []
 existingSecret: ''
 
 # Options of `halod start`, by name, such as {history: 5000, origin: 'https://chat.example.com'}.
-# Set {token-require-channels: true, anonymous: false}, or a token without channels opens all of them. These are not the defaults,
-# because an upgrade would then lock out the clients of an existing cluster.
 options: {}
 extraArgs: []
 

@@ -187,5 +187,7 @@ def _pieces_of(chunk: Any, default: JsonDefault | None) -> list[Any]:
 def _end_of(error: BaseException | None) -> dict[str, Any]:
     if error is None:
         return {"data": None, "end": True}
-    reason = (str(error) or type(error).__name__) if isinstance(error, Exception) else "aborted"
+    # readers see the reason, and any other error may come from a provider or a database
+    hidden = "the stream has failed" if isinstance(error, Exception) else "aborted"
+    reason = str(error) if isinstance(error, HalodError) else hidden
     return {"data": reason[:_REASON_LENGTH_MAX], "end": "error"}

@@ -10,7 +10,7 @@ import { colour, formatTable, logTime, note, noteColour, printJson, printLine, r
 import { type ScaledNodes, Scaler } from '../scaler.js';
 import { nodeColour } from '../status.js';
 import { onHangup } from './hangup.js';
-import { describeExit, killAll, type NodeProcess, nodeCommand, startNodeProcess } from './processes.js';
+import { describeExit, devCommand, killAll, type NodeProcess, startNodeProcess } from './processes.js';
 import { addOneCommand, addOneHints } from './start-command.js';
 
 type ClusterOptions = Readonly<Record<string, string | number | true>>;
@@ -26,7 +26,7 @@ interface NodeCountRange {
 export async function runCluster(count: number | undefined, options: ClusterOptions): Promise<void> {
   const json = options['json'] === true;
   const flags = flagsForNodes(options).set('port', String(options['port']));
-  const { options: nodeOptions } = await resolveOptions({ flags, environment: process.env });
+  const { options: nodeOptions } = await resolveOptions({ launcher: 'dev', flags, environment: process.env });
   const scaling = scalingRangeOf(options, nodeOptions);
   const nodes = new LocalNodes(options);
   const signalled = stopOnSignals(nodes, json);
@@ -126,7 +126,7 @@ class LocalNodes implements ScaledNodes {
     const seeds = this.serving().flatMap((url) => ['--seed', url]);
     const shared = [...flagsForNodes(this.#options)].flatMap(([name, value]) => [`--${name}`, value]);
     const own = ['--port', String(firstPort === 0 ? 0 : firstPort + index)];
-    const node = await startNodeProcess(nodeCommand([...own, ...seeds, ...shared]), {
+    const node = await startNodeProcess(devCommand([...own, ...seeds, ...shared]), {
       onEvent: (event) => {
         if (json) printJson({ ...event, node: index + 1 });
       },
@@ -155,7 +155,7 @@ function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, scali
   for (const line of formatTable(['node', 'url', 'console', ...rightAligned('pid')], rows)) printLine(line);
   printLine();
   if (scaling === null) {
-    printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
+    printLine(`Add one      ${addOneCommand(options, nodes[0]!.url, 'dev')}`);
     for (const hint of addOneHints(options)) printLine(`             ${hint}`);
   } else printLine(`Scales       with the load, from ${scaling.min} to ${scaling.max} nodes`);
   printLine(`Look at it   halod status --node ${nodes[0]!.url}`);

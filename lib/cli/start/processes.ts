@@ -81,6 +81,11 @@ export function nodeCommand(options: readonly string[], main = MAIN): string[] {
   return [process.execPath, main, 'start', '--json', ...options];
 }
 
+/** The command line that starts an open node for development. */
+export function devCommand(options: readonly string[]): string[] {
+  return [process.execPath, MAIN, 'dev', '--json', ...options];
+}
+
 /**
  * Resolves when the node has printed its ready line.
  * @throws UsageError if the node exits with the code for wrong usage

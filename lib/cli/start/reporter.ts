@@ -1,7 +1,7 @@
 /** The output of `halod start`: the ready line, and then the node's log. */
 import cluster from 'node:cluster';
 import { isDeepStrictEqual } from 'node:util';
-import { missingSecurity, usesTokens } from '../../config/complete.js';
+import { isOpen, type Launcher, usesTokens } from '../../config/openness.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { MemberTransition } from '../../core/cluster/events.js';
 import type { DrainProgress } from '../../core/host/ports.js';
@@ -24,6 +24,7 @@ const PENDING_LINES_MAX = 10_000;
 export class StartReporter {
   readonly #node: Node;
   readonly #json: boolean;
+  readonly #launcher: Launcher;
   #serving = false;
   #hasReportedDraining = false;
   #isSilent = false;
@@ -32,7 +33,8 @@ export class StartReporter {
   /** Each prints a line once the node is ready, because the ready line must come first. */
   readonly #pendingLines: (() => void)[] = [];
 
-  constructor(node: Node, json: boolean) {
+  constructor(node: Node, json: boolean, launcher: Launcher) {
+    this.#launcher = launcher;
     this.#node = node;
     this.#json = json;
     node.on('warning', (text, isAlarm) => this.warn(text, { isAlarm }));
@@ -127,10 +129,10 @@ export class StartReporter {
     printLine(`${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${seconds} s`);
     printLine(`  cluster   ${options.cluster}, ${peersText}; history ${storage}`);
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
-    const missing = missingSecurity(options);
-    if (missing.length > 0) printLine(`  unsafe    behind a proxy, until you set ${missing.join('; ')}`);
+    const isOpenToAll = isOpen(options, this.#launcher);
+    if (isOpenToAll && !options.insecure) printLine('  access    open to every program on this machine');
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
-    printLine(`  add one   ${addOneCommand(options, url)}`);
+    printLine(`  add one   ${addOneCommand(options, url, this.#launcher)}`);
     for (const hint of addOneHints(options)) printLine(`            ${hint}`);
     const tokenFlag = usesTokens(options) ? ' --token YOUR_TOKEN' : '';
     const credential = options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : tokenFlag;
@@ -139,8 +141,8 @@ export class StartReporter {
       note(
         '/metrics and halod drain need an API key, which this node does not have (--api-key); use SIGTERM to drain it',
       );
-    if (options.insecure && missingSecurity(options).length > 0)
-      this.warn('insecure: anyone who reaches this port can publish, read and join');
+    if (options.insecure && (isOpenToAll || options.clusterSecret.length + options.apiKey.length === 0))
+      this.warn('insecure: anyone who reaches this port can get in');
   }
 
   reportDraining(): void {

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { OptionKind } from '../../config/kinds.js';
+import type { Launcher } from '../../config/openness.js';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
 import { storageOptionsOf } from '../../config/storage-options.js';
 import { formatBytes, formatDuration } from '../../config/values.js';
@@ -38,10 +39,12 @@ function textOf({ type }: OptionKind, value: unknown): string {
 }
 
 /** The command for a node that joins the one at `url`, with the same storage options. It never includes secrets. */
-export function addOneCommand(options: NodeOptions, url: string): string {
+export function addOneCommand(options: NodeOptions, url: string, launcher: Launcher): string {
+  // port 0 could open the new node
+  const port = launcher === 'dev' || options.port === 0 ? 0 : options.port + 1;
   const data = options.data === '' ? '' : unusedNameBeside(resolve(options.data));
   const flags = flagsOf({ ...repeatedOptions(options), data });
-  return `halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${flags}`;
+  return `halod ${launcher} --port ${port} --seed ${quoted(url.replace('http://', ''))}${flags}`;
 }
 
 /** Lines that name the options which `addOneCommand` leaves out. They show no values, because even a URL may hold a secret. */

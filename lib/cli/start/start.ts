@@ -1,9 +1,10 @@
 /**
- * `halod start`: runs a node in this process until a signal or a drain ends it. After the first signal the node hands over
+ * `halod start` and `halod dev`: run a node in this process until a signal or a drain ends it. After the first signal the node hands over
  * slots and clients. A second signal ends the process at once. SIGHUP reloads secrets and certificates.
  */
 
 import cluster from 'node:cluster';
+import type { Launcher } from '../../config/openness.js';
 import type { NodeOptions } from '../../config/options.js';
 import { joinedSecrets, type OptionSources, type ResolvedOptions, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
@@ -27,8 +28,12 @@ const EXIT_DELAY_MS = 50;
 /** The exit codes that a shell reports for a process that was ended by a signal. */
 const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 
-export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
-  const sources = { flags, environment: process.env, configFile };
+export async function runStart(
+  launcher: Launcher,
+  flags: ReadonlyMap<string, unknown>,
+  configFile: string | undefined,
+): Promise<number> {
+  const sources = { launcher, flags, environment: process.env, configFile };
   const resolved = await resolveOptions(sources).catch((error: unknown) => {
     // the channel to the primary process would keep a worker running
     process.channel?.unref();
@@ -42,6 +47,7 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
 
 async function runNode(resolved: ResolvedOptions, sources: OptionSources): Promise<number> {
   const { options: given, json, warnings, hasDefaultMemory } = resolved;
+  const { launcher } = sources;
   const options = withOwnDirectory(given);
   tuneGarbageCollector();
   const startedAt = performance.now();
@@ -52,7 +58,8 @@ async function runNode(resolved: ResolvedOptions, sources: OptionSources): Promi
     (allOptions, identity, url, ports) => new Core(coreOptions(allOptions, identity, url), ports),
     {}, // not embedded in an app
     {
-      accessWarnings: warnings,
+      launcher,
+      optionWarnings: warnings,
       hasDefaultMemory,
       onRefused: (refusal) => fail(refusalError(refusal)),
       onMemberChange: (change) => reporter.reportMember(change),
@@ -63,7 +70,7 @@ async function runNode(resolved: ResolvedOptions, sources: OptionSources): Promi
       },
     },
   );
-  const reporter: StartReporter = new StartReporter(node, json);
+  const reporter: StartReporter = new StartReporter(node, json, launcher);
   for (const warning of joinedSecrets(process.env)) reporter.warn(warning);
   const unreadData = cluster.isPrimary ? unreadDataWarning(given.data, 1) : undefined;
   if (unreadData !== undefined) reporter.warn(unreadData);

@@ -59,8 +59,6 @@ export interface ClusterInfo {
   readonly owners: readonly number[];
   /** How many nodes the cluster needs. */
   readonly wanted: WantedNodes;
-  /** How the options of `self` leave it more open than they were probably meant to. Only over HTTP, and only for a key. */
-  readonly accessWarnings?: readonly string[];
 }
 
 export interface ChannelLocation {

@@ -1,6 +1,7 @@
 /** Creates and connects all parts that decide who may do what on a node. */
 
 import type { IncomingMessage } from 'node:http';
+import type { Launcher } from '../../config/openness.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
 import type { LoginGrant, Refreshable } from '../../core/host/ports.js';
@@ -12,6 +13,7 @@ import { Authenticator } from './auth/authenticator.js';
 import { Authorizer } from './auth/authorizer.js';
 import { HookCalls } from './auth/hook-calls.js';
 import type { AppCallbacks } from './auth/hooks.js';
+import { openChannelsOf } from './auth/open-channels.js';
 import { Origins } from './auth/origin.js';
 import { PublishHook } from './auth/publish-hook.js';
 import { RecheckSchedule } from './auth/recheck-schedule.js';
@@ -22,7 +24,7 @@ import { Quotas } from './limits/quotas.js';
 import { ClientMistakes } from './logs/client-mistakes.js';
 import { UserLog } from './logs/user-log.js';
 
-type AccessControlPorts = RevokerPorts & { readonly stats: Stats; readonly isEmbedded: boolean };
+type AccessControlPorts = RevokerPorts & { readonly stats: Stats; readonly launcher: Launcher };
 
 interface AccessParts {
   readonly hookCalls: HookCalls;
@@ -60,18 +62,23 @@ export class AccessControl {
     const rechecks = new RecheckSchedule(options.recheckEveryMs, hookCalls);
     this.choices = new Choices(chooser, options.clientChannels, { ...ports, rechecks });
     const addressOf = (request: IncomingMessage): string => quotas.addressOf(request);
-    const authorizer = new Authorizer(callbacks, { warn, permissions, hookCalls, addressOf });
+    const authorizer = new Authorizer(callbacks, openChannelsOf(options, callbacks), {
+      warn,
+      permissions,
+      hookCalls,
+      addressOf,
+    });
     const expiry = new TokenExpiry(() => core().slices);
-    const userLog = new UserLog();
+    const mistakes = new ClientMistakes(stats, warn);
+    const userLog = new UserLog(mistakes.onRefusedPublish);
     const authenticator = new Authenticator(options, authorizer, { ...ports, expiry, permissions, userLog });
-    const publishHook = new PublishHook(options, appCallbacks.onPublish, {
+    const publishHook = new PublishHook(options, appCallbacks.onPublish || undefined, {
       stats,
       warn,
       newId: () => core().newId(),
       publish: (message, ageMs) => append({ core: core(), now: ports.now }, message, ports.now() - ageMs),
     });
     const quotas = new Quotas(options, { ...ports, userLog });
-    const mistakes = new ClientMistakes(stats, warn);
     this.#parts = { hookCalls, rechecks, expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
     this.revoker = new Revoker(ports);
   }

@@ -17,7 +17,8 @@ import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
 import { channelRules } from '../disk/policy.js';
 import type { Identity } from '../peers/identity.js';
 import type { LocalNode } from '../peers/links/handshake.js';
-import { stretchSecrets } from '../peers/links/link-cipher.js';
+import { homeSecret } from '../peers/links/home-secret.js';
+import { NO_SECRET, stretchSecrets } from '../peers/links/link-cipher.js';
 import { raisedMessageSize } from '../peers/settings/message-size.js';
 import { connectionLimits, descriptorLimit } from '../process/net/descriptors.js';
 
@@ -134,7 +135,17 @@ export function localNode(
 }
 
 /** The secrets for the handshake, one for each pair of a cluster secret and an API key. A dialer tries them in this order. */
-export function linkSecrets({ clusterSecret, apiKey, cluster }: NodeOptions): Uint8Array[] {
+export function linkSecrets(options: NodeOptions, warn?: (text: string) => void): Uint8Array[] {
+  const { clusterSecret, apiKey, cluster, insecure, seeds } = options;
+  if (clusterSecret.length + apiKey.length === 0) {
+    const own = homeSecret((why) => {
+      if (seeds.length > 0 && !insecure)
+        warn?.(
+          `this node cannot join others without --cluster-secret, because it cannot share a secret in its user's home: ${why}`,
+        );
+    });
+    return insecure ? [NO_SECRET, own] : [own];
+  }
   const secrets = clusterSecret.length === 0 ? [''] : clusterSecret;
   const keys = apiKey.length === 0 ? [''] : apiKey;
   return secrets.flatMap((secret) => keys.map((key) => stretchSecrets(secret, key, cluster)));

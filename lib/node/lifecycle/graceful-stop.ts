@@ -64,7 +64,7 @@ export class GracefulStop {
   get #isDevelopmentServer(): boolean {
     const { starter, options } = this.#parts;
     const isAlone = options.seeds.length === 0 && this.#core.membership.members().length === 1;
-    return starter.isApp === true && isAlone && process.env['NODE_ENV'] !== 'production';
+    return starter.launcher === 'app' && isAlone && process.env['NODE_ENV'] !== 'production';
   }
 
   get isAppBusy(): boolean {

@@ -32,7 +32,7 @@ import { CryptoRandom } from '../process/random.js';
 import { Scheduler } from '../process/scheduler.js';
 import type { Stats } from '../process/stats.js';
 import { Usage } from '../process/usage.js';
-import { Warnings, withOptionNames } from '../process/warnings.js';
+import { Warnings } from '../process/warnings.js';
 import type { GroupService } from '../services/groups/group-service.js';
 import { Trend } from '../services/inspection/trend.js';
 import { RetryOrder } from '../services/retry-order.js';
@@ -79,13 +79,13 @@ export type NodeParts = Readonly<ReturnType<typeof createParts>>;
 export function createParts(setup: NodeSetup, lifecycle: PartsPorts) {
   const { options, embedding, node, stats } = setup;
   const { log } = lifecycle;
-  const isEmbedded = setup.starter.isApp === true;
+  const { launcher = 'start' } = setup.starter;
   const core = (): Core => lifecycle.run.core;
   const slices = (): Core['slices'] => core().slices;
   const context = (): AllContexts => lifecycle.run.opened.context;
   const writes: WriteQueue = new WriteQueue(stats, () => scheduler.requestFlush(), slices);
   const scheduler = createScheduler(lifecycle, writes);
-  const warnings = new Warnings(node, scheduler.now, (text) => log('node', text), isEmbedded);
+  const warnings = new Warnings(node, scheduler.now, (text) => log('node', text), launcher === 'app');
   const warn = (text: string): void => warnings.warn(text);
   /** Logs an event that is worth knowing, but needs no action. */
   const notice = (text: string): void => {
@@ -109,7 +109,7 @@ export function createParts(setup: NodeSetup, lifecycle: PartsPorts) {
     usage: new Usage(stats),
     boundary: new Boundary(stats, log, (error) => lifecycle.onFailure(error)),
     listeners: new Listeners(options, embedding, stats, warn),
-    accessControl: new AccessControl(options, embedding, { isEmbedded, stats, core, now: scheduler.now, warn }),
+    accessControl: new AccessControl(options, embedding, { launcher, stats, core, now: scheduler.now, warn }),
     pinger: new Pinger(slices),
     trend: new Trend(stats, context),
     silentWriters: new SilentWriters(context),
@@ -151,7 +151,6 @@ export function createContext(parts: NodeParts, identity: Identity, url: string)
     unreached: parts.unreached,
     options,
     url,
-    accessWarnings: (starter.accessWarnings ?? []).map((text) => (starter.isApp ? withOptionNames(text) : text)),
     directUrls: failover ? new DirectUrls(url, options.seeds, failover.usesCookies) : null,
     stats,
     random: parts.random,

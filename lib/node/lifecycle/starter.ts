@@ -1,5 +1,6 @@
 /** What the `halod` command or `createNode` gives a node besides its options, and what it gets back. */
 
+import type { Launcher } from '../../config/openness.js';
 import type { NodeOptions, SecretOption } from '../../config/options.js';
 import type { MemberTransition } from '../../core/cluster/events.js';
 import type { Core } from '../../core/core.js';
@@ -13,10 +14,10 @@ export type CreateCore = (options: NodeOptions, identity: Identity, url: string,
 
 /** Who runs the node: the `halod` command, or an app. */
 export interface Starter {
-  /** Messages then name options as an app writes them, instead of flags. */
-  readonly isApp?: boolean;
-  /** How the options leave the node more open than they were probably meant to. The log and the console show these. */
-  readonly accessWarnings?: readonly string[];
+  /** For an app, messages name options as it writes them, instead of flags. Default: `start`. */
+  readonly launcher?: Launcher;
+  /** Warnings that came up while the options were read. */
+  readonly optionWarnings?: readonly string[];
   /** `historyMemory` was fitted to the machine, so the node raises it if the stored history needs more. */
   readonly hasDefaultMemory?: boolean;
   /** If present, clients that come without a proxy may fail over to other nodes (direct-urls.ts). */

@@ -86,12 +86,12 @@ export class Startup {
       return this.#disk;
     });
     await accessControl.start();
-    for (const text of starter.accessWarnings ?? []) warnings.warn(text);
+    for (const text of starter.optionWarnings ?? []) warnings.warn(text);
     for (const text of platformWarnings()) warnings.warn(text);
     const context = createContext(this.#parts, identity, url);
     const sources = options.sources.length > 0 ? await this.#loadSources(context) : null;
     await listeners.prepare(context, { accept: (ws, request) => lifecycle.run.links.accept(ws, request) });
-    return { identity, url, linkSecrets: linkSecrets(options), disk, context, sources };
+    return { identity, url, linkSecrets: linkSecrets(options, (text) => warnings.warn(text)), disk, context, sources };
   }
 
   /** Follows an `open` that has failed, or during which the node was closed. */

@@ -1,10 +1,12 @@
 /** The outbox of the whole client, with a real node, and in Chromium. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { mock } from 'node:test';
 import test from 'ava';
 import { build } from 'esbuild';
+import { HalodError } from '../../../lib/base/errors.js';
 import { type Client, connect } from '../../../lib/client/index.js';
 import { createNode } from '../../../lib/index.js';
 import { ROOT } from '../../architecture/sources.js';
@@ -33,7 +35,7 @@ test('bytes are saved before `publish` returns, `keep: false` never is, and a fu
 });
 
 test('the refusal of a message whose page is gone is an `unsent`, or else an `error`', async (t) => {
-  const node = await createNode({ port: 0, onPublish: () => Promise.reject(new Error('too rude')) });
+  const node = await createNode({ port: 0, onPublish: () => Promise.reject(new HalodError('refused', 'too rude')) });
   t.teardown(() => node.close({ drain: false }));
   const options = { user: 'ann', outbox: new MemoryStorage() };
   const reports: string[] = [];

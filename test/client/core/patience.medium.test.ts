@@ -261,7 +261,7 @@ test('with `timeoutMs`, ready() rejects with the reason, and the client keeps tr
 
 test("after a login, a new client with the old one's state misses nothing, and reads the new user's channel", async (t) => {
   let user = 'guest';
-  const node = await createNode({ port: 0, authenticate: () => ({ user }) });
+  const node = await createNode({ port: 0, anonymous: true, authenticate: () => ({ user }) });
   t.teardown(() => node.close({ drain: false }));
   const guest = connect(node.url);
   guest.subscribe('room');

@@ -10,8 +10,8 @@ const authenticate: Authenticate = ({ headers: { cookie } }) =>
 
 for (const transport of ['websocket', 'sse', 'poll'] as const) {
   test.serial(`over ${transport}, headers identify a client at any node`, async (t) => {
-    const first = await createNode({ port: 0, authenticate });
-    const second = await createNode({ port: 0, authenticate, seeds: [first.url] });
+    const first = await createNode({ port: 0, usersMay: ['publish:@*'], authenticate });
+    const second = await createNode({ port: 0, usersMay: ['publish:@*'], authenticate, seeds: [first.url] });
     t.teardown(() => Promise.all([first, second].map((node) => node.close({ drain: false }))).then());
     const users = Array.from({ length: 50 }, (_, i) => `user${i}`);
     const findUser = () => users.find((user) => first.core.locate(`@${user}`).owner?.id === second.id);
@@ -26,7 +26,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
   });
 
   test.serial(`over ${transport}, a \`user\` that the node ignores gets a warning`, async (t) => {
-    const node = await createNode({ port: 0, authenticate });
+    const node = await createNode({ port: 0, anonymous: true, authenticate });
     const warn = mock.method(console, 'warn', () => {}).mock;
     t.teardown(() => warn.restore());
     t.teardown(() => node.close());

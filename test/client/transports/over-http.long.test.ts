@@ -110,7 +110,11 @@ test('if a proxy holds back streams, the client polls instead', async (t) => {
 
 test('a client that polls goes on as an anonymous reader once its login has ended', async (t) => {
   let user: string | null = 'ann';
-  const { node, client } = await behindProxy(t, 'poll', { authenticate: () => (user === null ? null : { user }) });
+  const { node, client } = await behindProxy(t, 'poll', {
+    anonymous: true,
+    usersMay: ['read:*', 'publish:*'],
+    authenticate: () => (user === null ? null : { user }),
+  });
   const news = read(client, 'news');
   await client.ready();
   user = null;
@@ -134,7 +138,7 @@ for (const [cause, polls] of [
       await queries;
       return { user: 'ann' };
     };
-    const { node, proxy, client } = await behindProxy(t, 'sse', { authenticate });
+    const { node, proxy, client } = await behindProxy(t, 'sse', { usersMay: ['read:*', 'publish:*'], authenticate });
     let [streams, hasPolled] = [0, false];
     proxy.intercept = ({ url }) => {
       hasPolled ||= url!.startsWith('/v1/poll');

@@ -15,7 +15,7 @@ function appServer(t: ExecutionContext): Server {
 }
 
 async function mount(t: ExecutionContext, server: Server, options: CreateNodeOptions = {}): Promise<Node> {
-  const node = await createNode({ server, ...options });
+  const node = await createNode({ server, anonymous: true, ...options });
   t.teardown(() => node.close({ drain: false }));
   return node;
 }

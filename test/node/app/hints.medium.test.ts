@@ -20,7 +20,7 @@ async function embed(t: ExecutionContext, options: CreateNodeOptions = {}) {
 }
 
 test('refusals name the option, the missing path and the missing login', async (t) => {
-  const { node, start } = await embed(t, { authenticate: () => null, authorize: () => false });
+  const { node, start } = await embed(t, { anonymous: true, authenticate: () => null, authorize: () => false });
   start();
   await node.publish('room', 1);
   await t.throwsAsync(getCluster({ node: node.url }), { message: /has none.*\(in createNode: apiKey\)$/ });
@@ -35,7 +35,7 @@ test('a server with a wrong API key hears of the key, however the app refuses it
   const apps: CreateNodeOptions[] = [
     { authenticate: () => null },
     { authenticate: () => null, authorize: () => false },
-    { authenticate: () => Promise.reject(new Error('no session')) },
+    { authenticate: () => Promise.reject(Object.assign(new Error('no session'), { retry: false })) },
     { authorize: () => false },
   ];
   for (const options of apps) {

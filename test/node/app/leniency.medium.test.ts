@@ -11,10 +11,10 @@ const DAY_MS = 86_400_000;
 
 test('an empty secret means none, unless that leaves the node open', async (t) => {
   const options: Partial<NodeOptions> = { clusterSecret: '', apiKey: '', tokenSecret: '' };
-  const node = await startNode(t, options);
-  t.is((await post(node, '/v1/publish', { channel: 'a', data: 1 })).status, 200);
+  const node = await startNode(t, { ...options, anonymous: false });
+  t.is((await post(node, '/v1/publish', { channel: 'a', data: 1 })).status, 401);
   await t.throwsAsync(createNode({ ...options, host: '0.0.0.0' }), { message: /you must also set/ });
-  await t.throwsAsync(createNode({ ...options, authenticate: () => null }), { message: /the secret is empty/ });
+  await t.throwsAsync(createNode({ ...options, port: 0 }), { message: /is empty/ });
 });
 
 test('a node has the field `boot`, and an error code has `means`', async (t) => {

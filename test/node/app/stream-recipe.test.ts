@@ -30,7 +30,7 @@ test('the page sees a failure before or in the stream, and a retry gets a new ch
     run(2, () => new ReadableStream({ pull: refuse })),
     { message: 'no model' },
   );
-  t.like(await shown(), { end: 'error', data: 'no model' });
+  t.like(await shown(), { end: 'error', data: 'the stream has failed' });
   await run(2, () => new ReadableStream({ pull: (tokens) => tokens.close() }));
   t.like(await shown(), { end: true });
 });

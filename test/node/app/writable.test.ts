@@ -72,12 +72,12 @@ for (const kind of ['node', 'publisher'] as const) {
   });
 }
 
-test('readers get the text of whatever a source throws', async (t) => {
+test('readers get only a reason that is meant for them', async (t) => {
   const { open, stored } = await setUp(t, 'node');
   const reasons = {
-    quota: { message: 'quota' },
-    'an object was thrown': Object.create(null),
-    stopped: new Error('stopped'),
+    quota: 'quota',
+    'no credit': new HalodError('refused', 'no credit'),
+    'the stream has failed': new Error('the account of our provider'),
   };
   for (const [text, reason] of Object.entries(reasons)) {
     await open(text).abort(reason);

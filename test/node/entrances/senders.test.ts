@@ -9,7 +9,7 @@ import { call, post, startNode, TestSocket, TestStream, until, within } from '..
 
 const SECRET = 'a secret of more than thirty-two bytes';
 const AS_APP = { authorization: 'Bearer the api key' };
-const OPTIONS = { tokenSecret: SECRET, apiKey: 'the api key' };
+const OPTIONS = { usersMay: ['read:*', 'publish:*'], tokenSecret: SECRET, apiKey: 'the api key' };
 
 function tokenOf(user: string): Promise<string> {
   const claims = new SignJWT({ sub: user }).setProtectedHeader({ alg: 'HS256' }).setExpirationTime('1h');

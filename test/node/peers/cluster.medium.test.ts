@@ -144,7 +144,7 @@ for (const [what, own, theirs, warning] of [
     'with the cluster secret but no API key',
     { clusterSecret: 'the right one' },
     { clusterSecret: 'the right one', apiKey: 'the api key' },
-    /secret: both nodes need the same cluster secret and the same API key/,
+    /secret: both nodes need the same cluster secret, API key/,
   ],
   [
     'of another cluster',

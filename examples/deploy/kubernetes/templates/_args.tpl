@@ -5,9 +5,8 @@
 {{- range $each := kindIs "slice" $value | ternary $value (list $value) }}
 {{- /* toJson, because a million would become 1e+06 */}}
 {{- $text := kindIs "string" $each | ternary $each (toJson $each) }}
-{{- /* only these two switches are on by default */}}
+{{- /* only this switch is on by default */}}
 {{- if eq $name "console" }}{{ if eq $text "false" }}{{ $args = append $args "--no-console" }}{{ end }}
-{{- else if eq $name "anonymous" }}{{ if eq $text "false" }}{{ $args = append $args "--no-anonymous" }}{{ end }}
 {{- else if eq $text "true" }}{{ $args = append $args (print "--" $name) }}
 {{- else if not (has $text (list "false" "null")) }}{{ $args = append $args (print "--" $name "=" $text) }}
 {{- end }}

@@ -13,12 +13,6 @@
 {{- end }}
 {{- end }}
 
-{{- range $name, $flag := dict "anonymous" "--no-anonymous" "token-require-channels" "--token-require-channels" }}
-{{- if and (has $flag $before) (not (has $flag $args)) (not (hasKey (default dict $.Values.options) $name)) }}
-{{- fail (printf "This upgrade would reset options.%s, which can open channels to more clients. Repeat your earlier values, or set the option to its default. See \"Upgrading\" in docs/kubernetes.md." $name) }}
-{{- end }}
-{{- end }}
-
 {{- if and (dig "status" "replicas" 0 $installed) (or $.Values.autoscaling.enabled (int $.Values.replicas)) }}
 {{- $stopFirst := "needs all nodes to be stopped first. See \"Stopping all nodes\" in docs/kubernetes.md." }}
 {{- if ne (include "halod.quorum" $before) (include "halod.quorum" $args) }}

@@ -3,5 +3,5 @@ import { authenticate, authorize, onPublish } from './hooks.js';
 
 export const halodProvider = {
   provide: 'halod',
-  useFactory: () => sharedNode({ env: true, anonymous: false, authenticate, authorize, onPublish }),
+  useFactory: () => sharedNode({ env: true, authenticate, authorize, onPublish }),
 };

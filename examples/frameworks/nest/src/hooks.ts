@@ -12,4 +12,4 @@ const members = new Map([['news', ['alice', 'bob']]]); // stands in for your dat
 // Nest's guards do not run for /halod, so only this function keeps other users out.
 export const authorize: Authorize = ({ user }, _action, channel) => members.get(channel)?.includes(user) ?? false;
 
-export const onPublish: OnPublish = (who, _channel, data) => ({ text: `${who.user} says ${data.text}` });
+export const onPublish: OnPublish = (who, _channel, data) => ({ data: { text: `${who.user} says ${data.text}` } });

@@ -13,5 +13,5 @@ export function authorize({ user }, _action, channel) {
 }
 
 export function onPublish(who, _channel, data) {
-  return { text: `${who.user} says ${data.text}` };
+  return { data: { text: `${who.user} says ${data.text}` } };
 }

@@ -7,11 +7,11 @@ import { HalodError, withSubcode } from '../../../base/errors.js';
 import { isPromise } from '../../../base/is-promise.js';
 import { LIMITS } from '../../../base/limits.js';
 import { remember } from '../../../base/remember.js';
-import { textOfThrown } from '../../../base/thrown.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { ClientAccess } from '../../../core/clients/access/revocations.js';
 import type { Action, Decisions } from '../../../core/delivery/grants.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
+import { errorOfHook } from './app-errors.js';
 import { askEach } from './ask-each.js';
 import type { AskedPattern, Authorize, Who } from './hooks.js';
 import { PatternDecisions } from './pattern-decisions.js';
@@ -157,9 +157,14 @@ export class AppDecisions implements Decisions {
         );
       return answer === true;
     } catch (error) {
-      if (error instanceof HalodError) throw error;
-      this.#ports.warn(`authorize failed for ${action} ${JSON.stringify(channel)}: ${textOfThrown(error)}`);
-      throw new HalodError('unavailable', 'the application could not decide; try again');
+      const failure = errorOfHook(
+        `authorize for ${action} ${JSON.stringify(channel)}`,
+        error,
+        'forbidden',
+        this.#ports.warn,
+      );
+      if (failure.retry || failure === error) throw failure;
+      return false;
     }
   }
 }

@@ -1,15 +1,13 @@
 /**
  * Identifies the sender of a request. An app sends the API key or a limited key. A user sends a token, or is
- * identified by the app's `authenticate`. Without token settings or `authenticate`, a client can claim to be any user.
- * Such a client may only read if the node has an API key and no `authorize`. At an embedded node, it is anonymous
- * if it comes through a proxy. With `anonymous: false`, such a claim does not count.
+ * identified by the app's `authenticate`. Any other client is a visitor. Only on an open node can a client claim to be a user.
  */
 
 import type { IncomingMessage } from 'node:http';
 import { HalodError, withSubcode } from '../../../base/errors.js';
 import { isPromise } from '../../../base/is-promise.js';
 import { isTooOld, OLDEST_RELEASE } from '../../../base/oldest-release.js';
-import { usesTokens } from '../../../config/complete.js';
+import { isOpen, type Launcher, usesTokens } from '../../../config/openness.js';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Permissions } from '../../../core/clients/access/permissions.js';
 import type { ClientAccess } from '../../../core/clients/access/revocations.js';
@@ -19,9 +17,9 @@ import type { Stats } from '../../process/stats.js';
 import type { UserLog } from '../logs/user-log.js';
 import { WrongCredentials } from '../logs/wrong-credentials.js';
 import { ApiKeys } from './api-keys.js';
-import { type Authorizer, REFUSED_BY_APP } from './authorizer.js';
+import { REFUSED_BY_APP } from './app-errors.js';
+import type { Authorizer } from './authorizer.js';
 import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
-import { ProxyGuard } from './proxy-guard.js';
 import type { TokenExpiry } from './token-expiry.js';
 import { ExpiredToken, type Principal, Tokens } from './tokens.js';
 
@@ -36,6 +34,8 @@ export interface Credentials {
   readonly clientAgeMs: number;
   /** The release of halod's client library. Other clients state none, and neither does that of 1.0.0. */
   readonly release?: string | null;
+  /** The call is not for clients, so `checkCaller` refuses a visitor, and names what the call needs. */
+  readonly needsKey?: boolean;
 }
 
 export interface Access extends Principal {
@@ -48,12 +48,12 @@ export interface Access extends Principal {
 const WRONG_KEY = 'the API key is wrong';
 const CLIENT_TOO_OLD = `this node works with clients of halod ${OLDEST_RELEASE} or later; upgrade this client`;
 const NO_LOGIN = 'a login is required';
-const NO_WAY_TO_LOG_IN = `${NO_LOGIN}, but this node cannot check one; give it tokens, an auth URL or authenticate`;
+const HOW_TO_ADMIT = 'to let visitors read, list the public channels in --anonymous (in createNode: anonymous)';
 
 const looksLikeJwt = (text: string): boolean => text.split('.').length === 3;
 
 export interface AuthenticatorPorts {
-  readonly isEmbedded?: boolean;
+  readonly launcher?: Launcher;
   readonly userLog?: Pick<UserLog, 'onUnidentified'>;
   readonly stats: Stats;
   readonly expiry: Pick<TokenExpiry, 'keysRemoved'>;
@@ -62,14 +62,18 @@ export interface AuthenticatorPorts {
 }
 
 export class Authenticator {
-  readonly proxyGuard: ProxyGuard;
+  /** Whether the node believes what clients say about themselves. */
+  readonly isOpen: boolean;
+  readonly refusesForwarded: boolean;
   #keys: ApiKeys;
   readonly #tokens: Tokens | null;
   readonly #authorizer: Authorizer;
   readonly #ports: AuthenticatorPorts;
   readonly #wrongCredentials: WrongCredentials;
   readonly #needsLogin: boolean;
-  readonly #isInsecure: boolean;
+  /** False if the options say what visitors may do, so that a refusal is no surprise. */
+  readonly #namesVisitorRule: boolean;
+  #hasWarnedOfVisitor = false;
   #refusesClients = false;
 
   constructor(options: NodeOptions, authorizer: Authorizer, ports: AuthenticatorPorts) {
@@ -77,12 +81,16 @@ export class Authenticator {
     this.#keys = new ApiKeys(options.apiKey);
     const keysRemoved = (ids: ReadonlySet<string>): void => ports.expiry.keysRemoved(ids);
     const keySetFailed = (): void => void ports.stats.keySetFailures++;
-    this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved, keySetFailed }) : null;
+    this.#tokens = usesTokens(options)
+      ? new Tokens(options, { warn: ports.warn, keysRemoved, keySetFailed }, authorizer.authorizes)
+      : null;
     this.#ports = ports;
-    this.#needsLogin = options.anonymous === false;
-    this.#isInsecure = options.insecure;
+    const { launcher = 'start' } = ports;
+    this.isOpen = isOpen(options, launcher, authorizer.authenticates);
+    this.refusesForwarded = launcher === 'dev' && !options.insecure;
+    this.#needsLogin = !this.isOpen && !options.anonymous;
+    this.#namesVisitorRule = options.anonymous === null;
     this.#wrongCredentials = new WrongCredentials(ports.warn);
-    this.proxyGuard = new ProxyGuard(options, authorizer, ports.isEmbedded === true, ports.warn);
   }
 
   get acceptsTokens(): boolean {
@@ -90,21 +98,17 @@ export class Authenticator {
   }
 
   get requiresTokens(): boolean {
-    return this.#tokens !== null && !this.#authorizer.authenticates;
+    return this.#tokens !== null && !this.#authorizer.authenticates && !this.#authorizer.listsPublicChannels;
   }
 
-  /** Whether every client that connects directly may do what apps may do. */
+  /** Whether every client may do what apps may do. */
   get trustsEveryone(): boolean {
-    const { authenticates, authorizes } = this.#authorizer;
-    const isClosed = this.#needsLogin || this.#refusesClients;
-    return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes && !isClosed;
+    return this.isOpen && this.#keys.isEmpty && !this.#authorizer.authorizes && !this.#refusesClients;
   }
 
   /** What a WebSocket passes to `authenticate` later: its upgrade request, or null to save memory if a token alone decides. */
   requestToKeep(request: IncomingMessage): IncomingMessage | null {
-    if (!this.requiresTokens) return request;
-    this.proxyGuard.screenClient(request);
-    return null;
+    return this.requiresTokens ? null : request;
   }
 
   /** Limited keys count too. */
@@ -152,7 +156,8 @@ export class Authenticator {
       throw error;
     };
     const admit = (client: Principal): Access => {
-      if (this.#needsLogin && client.user === '' && !client.grants.isApp) throw this.#noLogin(NO_LOGIN, credentials);
+      const isVisitor = client.user === '' && !client.grants.isApp;
+      if (isVisitor && this.#needsLogin && !credentials.needsKey) throw this.#noLogin(credentials);
       // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
       return this.#checkNotRevoked({ firstConnectedAt, ...client });
     };
@@ -194,10 +199,17 @@ export class Authenticator {
     return refuse(new HalodError('forbidden', 'the token is for another channel, user or client'));
   }
 
-  #noLogin(why: string, { bearer }: Credentials): HalodError {
+  #noLogin({ bearer }: Credentials): HalodError {
     this.#ports.stats.refusedTokens++;
-    const mayBeWrongKey = bearer !== '' && !looksLikeJwt(bearer);
-    return new HalodError('unauthorized', mayBeWrongKey ? `${why}; if an API key was sent, it is wrong` : why);
+    if (bearer !== '' && !looksLikeJwt(bearer))
+      return new HalodError('unauthorized', `${NO_LOGIN}; if an API key was sent, it is wrong`);
+    const needed = this.#keys.isEmpty ? NO_LOGIN : 'a login or the API key is required';
+    const message = this.#namesVisitorRule ? `${needed}; ${HOW_TO_ADMIT}` : needed;
+    if (this.#namesVisitorRule && !this.#hasWarnedOfVisitor) {
+      this.#hasWarnedOfVisitor = true;
+      this.#ports.warn(`refused a visitor: ${message}`);
+    }
+    return new HalodError('unauthorized', message);
   }
 
   #checkNotRevoked(access: Access): Access {
@@ -218,11 +230,10 @@ export class Authenticator {
     if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
     if (this.#refusesClients) throw new HalodError('unavailable', 'the server must be restarted; its log says why');
-    const isAnonymous = request !== null && this.proxyGuard.screenClient(request);
     const mayBeWrongKey = bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer);
     const appIdentifies = this.#authorizer.authenticates && request !== null;
     const hasCredential = token !== '' || bearer !== '';
-    if (this.#tokens !== null && (hasCredential || !appIdentifies))
+    if (this.#tokens !== null && (hasCredential || request === null || this.requiresTokens))
       return this.#authenticateToken(credentials, request);
     if (appIdentifies) {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
@@ -231,7 +242,7 @@ export class Authenticator {
       return mayBeWrongKey ? identified.then(this.#countIfAnonymous, this.#mentionKey) : identified;
     }
     if (mayBeWrongKey) this.#wrongCredentials.count(WRONG_KEY);
-    return this.#acceptUnverified(credentials, isAnonymous);
+    return this.#acceptUnverified(credentials);
   }
 
   readonly #countIfAnonymous = (principal: Principal): Principal => {
@@ -247,22 +258,17 @@ export class Authenticator {
     throw new HalodError(error.code, message);
   };
 
-  /** For a node that has neither token settings nor `authenticate`. */
-  #acceptUnverified(credentials: Credentials, isAnonymous: boolean): Principal {
-    const { bearer } = credentials;
-    const user = isAnonymous ? '' : checkUser(credentials.user);
-    // any visitor can claim a name, so a node that has lost its token secret must not take that for a login
-    if (this.#needsLogin && !this.#isInsecure) throw this.#noLogin(NO_WAY_TO_LOG_IN, credentials);
-    if (this.#needsLogin && user === '') throw this.#noLogin(NO_LOGIN, credentials);
-    if (this.#authorizer.authorizes || isAnonymous)
-      return { user, grants: this.#authorizer.createGrants({ user }), info: '', keyId: '' };
-    // this node has no API key, so every client may do what apps may do
-    if (this.#keys.isEmpty) return { user, grants: APP_GRANTS, info: '', keyId: '' };
-    if (bearer !== '') {
+  /** For a client that neither a token nor the app identifies. */
+  #acceptUnverified({ bearer, user: claimed }: Credentials): Principal {
+    const user = this.isOpen ? checkUser(claimed) : '';
+    if (this.trustsEveryone) return { user, grants: APP_GRANTS, info: '', keyId: '' };
+    if (bearer !== '' && !this.#keys.isEmpty && !this.#authorizer.authorizes) {
       this.#ports.stats.refusedKeys++;
       throw new HalodError('unauthorized', WRONG_KEY);
     }
-    return { user, grants: { ...ALL_GRANTS, publish: [] }, info: '', keyId: '' };
+    const readsAll = this.isOpen && !this.#authorizer.authorizes;
+    const grants = readsAll ? { ...ALL_GRANTS, publish: [] } : this.#authorizer.createGrants({ user });
+    return { user, grants, info: '', keyId: '' };
   }
 
   /** @throws HalodError unless the caller is one of `callers`: `forbidden` for a limited key, `unauthorized` for a client */
@@ -283,7 +289,7 @@ export class Authenticator {
       if (nodeHasKey && token === '' && !looksLikeJwt(bearer))
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
       const principal = await this.#tokens!.verify(token || bearer);
-      if (principal.channel === undefined) return this.#authorizer.restrict(principal, request);
+      if (principal.channel === undefined) return this.#authorizer.completeToken(principal, request);
       throw new HalodError(
         'unauthorized',
         'a token with the claim channel is for a subscription, not for a connection',

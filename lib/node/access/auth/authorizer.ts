@@ -2,9 +2,7 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { type IncomingMessage, ServerResponse } from 'node:http';
-import { HalodError } from '../../../base/errors.js';
 import { remember } from '../../../base/remember.js';
-import { textOfThrown } from '../../../base/thrown.js';
 import type { Permissions } from '../../../core/clients/access/permissions.js';
 import type { ClientAccess } from '../../../core/clients/access/revocations.js';
 import type { Action, Grants } from '../../../core/delivery/grants.js';
@@ -12,11 +10,12 @@ import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../../core/d
 import { checkChannel, checkUser } from '../../../wire/names.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
-import { isOutage, RETRY_ADVICE } from './app-errors.js';
+import { errorOfHook } from './app-errors.js';
 import { askAll } from './ask-each.js';
 import type { HookCaller, HookCalls } from './hook-calls.js';
 import type { AppCallbacks, Authenticate, Authorize, Middleware, Who } from './hooks.js';
 import { headOf, Login, Logins } from './login.js';
+import type { OpenChannels } from './open-channels.js';
 import { type Principal, readInfo } from './tokens.js';
 
 export interface AuthorizerPorts {
@@ -25,8 +24,6 @@ export interface AuthorizerPorts {
   permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'lastRefreshOf'>;
   warn(text: string): void;
 }
-
-export const REFUSED_BY_APP = 'refused by the application';
 
 const GRANTS_CACHE_MS = 5_000;
 const CACHED_GRANTS_MAX = 10_000;
@@ -43,21 +40,27 @@ export class Authorizer {
   readonly #authenticate: Authenticate | undefined;
   readonly #authorize: Authorize | undefined;
   readonly #middleware: Middleware | undefined;
+  readonly #open: OpenChannels;
   readonly #ports: AuthorizerPorts;
   /** By the JSON of user and `info`. */
   readonly #cachedGrants = new Map<string, CachedGrants>();
   readonly #lastRefreshOf = (user: string): Revocation | undefined => this.#ports.permissions().lastRefreshOf(user);
 
-  constructor({ use, authenticate, authorize }: AppCallbacks, ports: AuthorizerPorts) {
-    this.#authenticate = authenticate;
-    this.#authorize = authorize;
-    this.#middleware = use;
+  constructor({ use, authenticate, authorize }: AppCallbacks, open: OpenChannels, ports: AuthorizerPorts) {
+    this.#authenticate = authenticate || undefined;
+    this.#authorize = authorize ? exceptOpenChannels(authorize, open) : undefined;
+    this.#middleware = use || undefined;
+    this.#open = open;
     this.#ports = ports;
   }
 
   /** Whether the app decides what clients may read and write. */
   get authorizes(): boolean {
     return this.#authorize !== undefined;
+  }
+
+  get listsPublicChannels(): boolean {
+    return this.#open.limitsVisitors;
   }
 
   /** Whether the app identifies clients by their requests. */
@@ -97,7 +100,7 @@ export class Authorizer {
     if (this.#middleware !== undefined)
       authenticate = await withTimeout(runMiddleware(request, this.#middleware, authenticate)).catch(
         (error: unknown) => {
-          throw this.#errorForClient('the Express middleware in `use`', error);
+          throw errorOfHook('the Express middleware in `use`', error, 'unauthorized', this.#ports.warn);
         },
       );
     try {
@@ -107,22 +110,16 @@ export class Authorizer {
         this.#ports.warn('authenticate must return { user } or null; this client is anonymous');
       return { who: { user: userNameOf(identity?.user ?? ''), info: identity?.info }, info: readInfo(identity?.info) };
     } catch (error) {
-      throw this.#errorForClient('authenticate', error);
+      throw errorOfHook('authenticate', error, 'unauthorized', this.#ports.warn);
     }
   }
 
-  #errorForClient(callback: string, error: unknown): HalodError {
-    if (error instanceof HalodError) return error;
-    if (isOutage(error)) {
-      this.#ports.warn(`${callback} failed, so the client tries again: ${textOfThrown(error)}`);
-      return new HalodError('unavailable', 'the application could not decide; try again');
-    }
-    this.#ports.warn(`${callback} refused a client: ${textOfThrown(error)}; ${RETRY_ADVICE}`);
-    return new HalodError('unauthorized', REFUSED_BY_APP);
-  }
-
-  /** Adds `authorize` to a token's grants: both must allow each action. `request`: null for a new token on an open connection. */
-  restrict(client: Principal, request: IncomingMessage | null): Principal {
+  /**
+   * Adds the open channels to a token's grants, and then `authorize`: both it and the token must allow any other channel.
+   * `request`: null for a new token on an open connection.
+   */
+  completeToken(ofToken: Principal, request: IncomingMessage | null): Principal {
+    const client = withOpenChannels(ofToken, this.#open);
     if (this.#authorize === undefined) return client;
     const who = { user: client.user, info: client.info === '' ? undefined : (JSON.parse(client.info) as unknown) };
     return { ...client, grants: { ...this.#grantsOf(who, request), ...client.grants } };
@@ -151,13 +148,11 @@ export class Authorizer {
     return grants;
   }
 
-  /**
-   * Without `authorize`, users may read and write all channels except those of apps and other users' own channels, and anonymous
-   * clients may only read.
-   */
+  /** Without `authorize`, a client has only the open channels, and its user's own. */
   createGrants(who: Who): Grants {
     const authorize = this.#authorize;
-    if (authorize === undefined) return { ...ALL_GRANTS, subscribe: ['*'], publish: who.user === '' ? [] : ['*'] };
+    if (who.user === '' && (authorize === undefined || this.#open.limitsVisitors)) return this.#open.toVisitors;
+    if (authorize === undefined) return this.#open.toUsers;
     return {
       ...ALL_GRANTS,
       decisions: new AppDecisions(who, { authorize, lastRefreshOf: this.#lastRefreshOf, warn: this.#ports.warn }),
@@ -183,6 +178,24 @@ export class Authorizer {
     if (toAsk.length === 0) return null;
     return askAll(toAsk, (channel) => decisions.ask(action, channel)).then(() => decisions.catchUp());
   }
+}
+
+/** The app is not asked about the open channels. */
+function exceptOpenChannels(authorize: Authorize, { toUsers }: OpenChannels): Authorize {
+  if (toUsers.subscribe.length + toUsers.publish.length === 0) return authorize;
+  return (who, action, channel, ...pattern) => {
+    const mayDo = action === 'subscribe' ? maySubscribe : action === 'publish' ? mayPublish : undefined;
+    if (who.user === '' || !mayDo?.(toUsers, who.user, channel)) return authorize(who, action, channel, ...pattern);
+    return pattern[0]?.allowAll() ?? true;
+  };
+}
+
+function withOpenChannels(client: Principal, { toUsers }: OpenChannels): Principal {
+  if (toUsers.subscribe.length + toUsers.publish.length === 0) return client;
+  const { grants } = client;
+  const both = (action: Action): Grants[Action] =>
+    grants[action] === 'all' ? 'all' : [...grants[action], ...toUsers[action]];
+  return { ...client, grants: { ...grants, subscribe: both('subscribe'), publish: both('publish') } };
 }
 
 /** An object with `user`, or for an anonymous client one with at most `info`. */

@@ -26,9 +26,8 @@ export interface Who {
 export type PreparedRequest = IncomingMessage & { readonly session?: any; readonly user?: any };
 
 /**
- * Identifies a client by its HTTP request or WebSocket upgrade. Return `null` for an anonymous client, and throw to
- * refuse the client. The client tries again if the error has `retry: true`, or reports an outage: it has the status 408,
- * 429, or 500 and above, or is an error of the network or of a database.
+ * Identifies a client by its HTTP request or WebSocket upgrade. Return `null` for a visitor. To refuse the client, throw a
+ * `HalodError` or an error with `retry: false`. After any other error, the client tries again.
  */
 export type Authenticate = (
   request: PreparedRequest,
@@ -99,19 +98,19 @@ export interface AboutMessage {
 }
 
 /**
- * Checks a client's message before it is stored. Return the data to store, or `undefined` to change nothing. Throw to
- * refuse the message, and the client sees the error's text. If the error has `retry: true`, or the hook takes more than
- * 10 s, the client retries instead.
+ * Checks a client's message before it is stored. Return nothing to accept it, `{ data }` to replace its data, or `false`
+ * to refuse it. To give the user a reason, throw a `HalodError`. After any other error, or if the hook takes more than
+ * 10 s, the client tries again.
  *
  * The hook runs in order for each client and channel, but may see a retried message again. It is not called for
  * `node.publish`, or for requests with the API key.
  * @example
  * ```ts
- * import type { OnPublish } from 'halod';
+ * import { HalodError, type OnPublish } from 'halod';
  *
  * const onPublish: OnPublish = (who, channel, data) => {
- *   if (typeof data?.text !== 'string') throw new Error('A message needs a text');
- *   return { text: data.text.trim() };
+ *   if (typeof data?.text !== 'string') throw new HalodError('refused', 'A message needs a text');
+ *   return { data: { text: data.text.trim() } };
  * };
  * ```
  */
@@ -123,14 +122,14 @@ export interface AppCallbacks {
    * Middleware that runs before `authenticate`. Pass your session middleware, and `authenticate` can read
    * `request.session`.
    */
-  readonly use?: Middleware;
-  /** Says who a client is. Without it and without tokens, all clients of your server are anonymous. */
-  readonly authenticate?: Authenticate;
+  readonly use?: Middleware | false;
+  /** Says who a client is. Without it and without tokens, all clients are visitors. */
+  readonly authenticate?: Authenticate | false;
   /**
-   * Says what a client may do. Without it, users may read and write all shared channels, and anonymous clients may only
-   * read.
+   * Says what a client may do. Without it, a client has only the channels that its token, `subscriptions`,
+   * `anonymous` or `usersMay` names, and its user's own.
    */
-  readonly authorize?: Authorize;
+  readonly authorize?: Authorize | false;
   /**
    * Returns the channels to which a user is subscribed. The node asks when the user connects, after `refresh`, and every
    * `recheckEvery`. The
@@ -138,5 +137,5 @@ export interface AppCallbacks {
    */
   readonly subscriptions?: (who: Who) => readonly string[] | PromiseLike<readonly string[]>;
   /** Accepts, changes or refuses each message of a client before it is stored. */
-  readonly onPublish?: OnPublish;
+  readonly onPublish?: OnPublish | false;
 }

@@ -10,8 +10,8 @@ import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
-import { isLoopback, usesTokens } from '../../../config/complete.js';
 import { nodeUrlOf } from '../../../config/node-url.js';
+import { isLoopback, usesTokens } from '../../../config/openness.js';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Core } from '../../../core/core.js';
 import type { NodeId } from '../../../wire/ids.js';
@@ -19,6 +19,7 @@ import { readTarget } from '../../process/net/target.js';
 import type { Stats } from '../../process/stats.js';
 import type { Authenticator } from './authenticator.js';
 import { credentialsFrom } from './credentials.js';
+import { isForwarded } from './forwarded.js';
 import { createOriginProof, isValidOriginProof, ORIGIN_PROOF_PARAMETER, type Signer } from './origin-proof.js';
 
 type RequestHead = Pick<IncomingMessage, 'method' | 'url' | 'headers'>;
@@ -29,7 +30,7 @@ const PRIVATE_NAME = /^[^.]+$|\.(?:home\.arpa|internal|lan|local|localhost|svc|t
 const ANY_SITE = /^(?:[^/]*\/\/)?[*.]+(?::[^/]*)?\/?$/;
 
 export class Origins {
-  readonly #authenticator: Pick<Authenticator, 'isApiKey'>;
+  readonly #authenticator: Pick<Authenticator, 'isApiKey' | 'refusesForwarded'>;
   readonly #signer: Signer;
   readonly #stats: Stats;
   readonly #core: () => Pick<Core, 'cluster' | 'membership'>;
@@ -49,7 +50,7 @@ export class Origins {
   constructor(
     options: NodeOptions,
     usesCookies: boolean,
-    authenticator: Pick<Authenticator, 'isApiKey'>,
+    authenticator: Pick<Authenticator, 'isApiKey' | 'refusesForwarded'>,
     signer: Signer,
     stats: Stats,
     core: () => Pick<Core, 'cluster' | 'membership'>,
@@ -69,6 +70,8 @@ export class Origins {
   /** @throws HalodError `forbidden` */
   check(request: RequestHead): void {
     const { host, origin } = request.headers;
+    if (this.#authenticator.refusesForwarded && isForwarded(request.headers))
+      this.#refuse('halod dev refuses requests that a proxy has forwarded; use halod start, with credentials');
     if (!this.allowsHost(request)) {
       this.#refuse(
         `this node does not accept the host name ${JSON.stringify(host)}; set the option advertise or origins (--origin)`,
@@ -78,26 +81,6 @@ export class Origins {
       const page = origin === 'null' ? 'an opaque origin' : JSON.stringify(origin);
       this.#refuse(`pages of ${page} may not use this node; allow them with the option origins (--origin)`);
     }
-  }
-
-  /**
-   * Stricter than `check`, for byte streams (`--socket`) that neither tokens nor the app guard. The port must match too,
-   * and `--origin` counts only where it names a site. @throws HalodError `forbidden`
-   */
-  checkSameOrigin({ headers }: RequestHead): void {
-    const { origin, host, 'x-forwarded-host': publicHost } = headers;
-    if (origin === undefined || headers['sec-fetch-site'] === 'same-origin') return;
-    const page = origin.length <= LIMITS.urlBytesMax && URL.canParse(origin) ? new URL(origin) : null;
-    if (page !== null) {
-      const isPageAt = (url: string): boolean => URL.canParse(url) && new URL(url).origin === page.origin;
-      const requestedOrigins = [host, publicHost].filter(Boolean).map((name) => `${page.protocol}//${name}`);
-      const isOwn = /^https?:$/.test(page.protocol) && requestedOrigins.some(isPageAt);
-      if (isOwn || this.#matchesPattern(origin, this.#specificPatterns)) return;
-      if (this.#nodeUrls.some(isPageAt)) return;
-    }
-    this.#refuse(
-      `pages of ${JSON.stringify(origin)} may not open sockets; use tokens or authorize, or name them in the option origins (--origin)`,
-    );
   }
 
   /**

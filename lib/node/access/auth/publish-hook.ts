@@ -3,22 +3,23 @@
 import { HalodError, withSubcode } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import type { NodeOptions, StandardSchema } from '../../../config/options.js';
+import { type ParsedChannelOptions, readChannelPatterns } from '../../../config/channel-rules.js';
+import type { NodeOptions } from '../../../config/options.js';
 import type { Grants } from '../../../core/delivery/grants.js';
 import type { AppendRequest } from '../../../core/log/append.js';
 import { FairShares } from '../../../core/runtime/memory/fair-shares.js';
 import { encodeBase64 } from '../../../wire/base64.js';
+import { settingOf } from '../../../wire/channel-settings.js';
 import type { AppendResult } from '../../../wire/entry/entry.js';
 import { ANONYMOUS, messageIdOf } from '../../../wire/entry/entry.js';
 import { type Fields, parseMessages, TOO_DEEP, tooDeep, unescaped } from '../../../wire/json.js';
 import type { Data, PublishItem } from '../../../wire/messages.js';
 import { checkSize, encodeData } from '../../../wire/payload.js';
-import { matches } from '../../../wire/wildcards.js';
 import { readStart } from '../../process/net/read-text.js';
 import type { Stats } from '../../process/stats.js';
 import { readAnswer } from './app-answer.js';
 import { withTimeout } from './app-decisions.js';
-import { asksForRetry, isAccident, RETRY_ADVICE } from './app-errors.js';
+import { errorOfHook, REFUSED_BY_APP } from './app-errors.js';
 import type { OnPublish, Who } from './hooks.js';
 import { validate } from './validate.js';
 
@@ -26,6 +27,7 @@ import { validate } from './validate.js';
 const REASON_CHARACTERS_MAX = 500;
 /** Many JSON libraries write a character of one or two bytes as an escape of six. The rest is room for other fields. */
 const ANSWER_CHARACTERS_PER_BYTE = 8;
+const HOW_TO_ANSWER = 'return nothing to accept a message, { data } to replace its data, or false to refuse it';
 const REFUSING_STATUSES = [400, 403, 422];
 
 export interface PublishHookPorts {
@@ -58,18 +60,17 @@ export class PublishHook {
   readonly #onPublish: OnPublish | undefined;
   /** The app is asked over HTTP, and gets data as `JsonText`. */
   readonly #isRemote: boolean;
-  readonly #schemas: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
+  readonly #rules: readonly ParsedChannelOptions[];
   readonly #hasHookOrSchema: boolean;
   readonly #hasApiKey: boolean;
   readonly #messageSize: number;
   readonly #ports: PublishHookPorts;
-  #hasWarnedOfResult = false;
 
   constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
     this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : createRemoteHook(options, ports));
     this.#isRemote = this.#onPublish !== onPublish;
-    this.#schemas = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
-    this.#hasHookOrSchema = this.#onPublish !== undefined || this.#schemas.some(([, schema]) => schema !== undefined);
+    this.#rules = readChannelPatterns(options.channels);
+    this.#hasHookOrSchema = this.#onPublish !== undefined || this.#rules.some(({ schema }) => schema !== undefined);
     this.#hasApiKey = options.apiKey.length > 0;
     this.#messageSize = options.messageSize;
     this.#ports = ports;
@@ -103,7 +104,7 @@ export class PublishHook {
     const item = sent.id === undefined && sent.seq === undefined ? { ...sent, id: this.#ports.newId() } : sent;
     const { channel, key, replaces, publisher = '', seq = 0 } = item;
     const id = messageIdOf({ explicitId: item.id ?? '', publisher, seq });
-    const schema = this.#schemas.find(([pattern]) => matches(pattern, channel))?.[1];
+    const schema = settingOf(this.#rules, channel, 'schema');
     let changedBy = 'onPublish';
     const findReplacement = async (): Promise<unknown> => {
       const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
@@ -122,15 +123,10 @@ export class PublishHook {
         ...(item.stopsStream && onlyEnds(item) && { stop: true as const }),
       };
       const original = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
-      const changed = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
-      if (changed instanceof Error) throw changed;
-      // ignore the hook's result, which would turn the removal of a key into a write, or add a message to a stopped stream
-      if (hasNoContent) {
-        if (changed === false) this.#warnOfResult('false, which is ignored');
-        return undefined;
-      }
-      if (looksUnintended(changed, validated ?? data))
-        this.#warnOfResult(`${changed}, which is stored in place of the client's data`);
+      const result = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
+      const changed = this.#replacementIn(result);
+      // a replacement would turn the removal of a key into a write, or add a message to a stopped stream
+      if (hasNoContent) return undefined;
       if (changed === undefined) changedBy = 'a schema';
       return changed === undefined ? validated : changed;
     };
@@ -173,23 +169,24 @@ export class PublishHook {
     return { edit, result };
   }
 
-  /** Warns only once, because the app may mean it. */
-  #warnOfResult(result: string): void {
-    if (this.#hasWarnedOfResult) return;
-    this.#hasWarnedOfResult = true;
-    this.#ports.warn(`onPublish returned ${result}; return nothing to accept a message, and throw to refuse it`);
+  /** Any other result is final, because a retry would repeat what the hook has done. @throws unless the hook accepts */
+  #replacementIn(result: unknown): unknown {
+    if (result === undefined || result === true) return undefined;
+    if (result === false) throw new HalodError('refused', REFUSED_BY_APP);
+    if (result instanceof Error) throw result;
+    // a row or the response of a database may have a field `data` among others
+    const { data, ...others } = Object(result) as Fields;
+    if (data !== undefined && Object.keys(others).length === 0) return data;
+    const problem = `onPublish returned ${result === null ? 'null' : `an unexpected ${typeof result}`}; ${HOW_TO_ANSWER}`;
+    this.#ports.warn(problem);
+    throw new HalodError('refused', problem);
   }
 
-  /** What the app throws is a refusal, unless it has `retry: true`. */
-  #throwForAppError(error: unknown): never {
-    if (error instanceof NoAnswer) throw error;
-    const text = (error instanceof Error ? error.message : String(error)).slice(0, REASON_CHARACTERS_MAX);
-    if (!asksForRetry(error)) {
-      if (isAccident(error))
-        this.#ports.warn(`onPublish or a schema failed, so the message is refused: ${text}; ${RETRY_ADVICE}`);
-      throw new HalodError('refused', text || 'refused by the application');
-    }
-    this.#ports.warn(`onPublish failed, so the client tries again: ${text}`);
+  #throwForAppError(thrown: unknown): never {
+    if (thrown instanceof NoAnswer) throw thrown;
+    const { retry, message } = errorOfHook('onPublish or a schema', thrown, 'refused', this.#ports.warn);
+    if (!retry) throw new HalodError('refused', message.slice(0, REASON_CHARACTERS_MAX) || REFUSED_BY_APP);
+    if (thrown instanceof HalodError) this.#ports.warn(`onPublish failed, so the client tries again: ${message}`);
     throw unavailable();
   }
 
@@ -208,12 +205,6 @@ export class PublishHook {
 /** `end: 'error'` (the kind `failure`) and `end: true` without data close the channel, and give readers no message. */
 function onlyEnds({ kind, data }: PublishItem): boolean {
   return kind === 'failure' || (kind === 'end' && data === 'null');
-}
-
-/** Whether a hook's result looks like a verdict, or like the count that `push` or a database returns, instead of new data. */
-function looksUnintended(result: unknown, data: unknown): boolean {
-  if (result === null) return data !== null;
-  return (typeof result === 'boolean' || typeof result === 'number') && typeof result !== typeof data;
 }
 
 function unavailable(): NoAnswer {
@@ -259,10 +250,10 @@ function createRemoteHook(options: NodeOptions, { stats, warn }: PublishHookPort
     const sent = dataFields(data);
     // the data is spliced in as text, before the closing brace
     const { response, text } = await post(who.user || ANONYMOUS, `${fields.slice(0, -1)},${sent}}`);
-    if (!response.ok) throw new Error(reasonIn(text));
+    if (!response.ok) throw new HalodError('refused', reasonIn(text));
     if (text.length > answerCharactersMax) {
       warn('--publish-url: its answer is too long, so the message is refused');
-      throw new Error('the answer of the application is too long');
+      throw new HalodError('refused', 'the answer of the application is too long');
     }
     try {
       const answer = readAnswer(response, text, ['data'], parseMessages);
@@ -272,7 +263,8 @@ function createRemoteHook(options: NodeOptions, { stats, warn }: PublishHookPort
           '--publish-url: its answer has no field "data", so the message is stored unchanged; to change it, answer {"data":…}',
         );
       }
-      return dataIn(answer);
+      const replacement = dataIn(answer);
+      return replacement && { data: replacement };
     } catch (error) {
       if (error instanceof HalodError) throw error;
       return fail(error);

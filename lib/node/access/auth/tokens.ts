@@ -7,7 +7,6 @@ import { createHash, subtle } from 'node:crypto';
 import type { JWTPayload } from 'jose';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
-import { meantName } from '../../../base/misspelling.js';
 import { remember } from '../../../base/remember.js';
 import { YEAR } from '../../../config/kinds.js';
 import type { NodeOptions } from '../../../config/options.js';
@@ -96,6 +95,7 @@ async function importSecret(secret: string): Promise<VerificationKey> {
 export class Tokens {
   readonly #options: TokenOptions;
   readonly #ports: TokenPorts;
+  readonly #unlisted: readonly string[];
   readonly #warned = new Set<string>();
   #secrets: Promise<readonly VerificationKey[]> = Promise.resolve([]);
   #secretIds: readonly string[] = [];
@@ -105,7 +105,9 @@ export class Tokens {
   readonly #checking = new Map<string, Promise<Principal>>();
   #refreshTimer: NodeJS.Timeout | undefined;
 
-  constructor(options: TokenOptions, ports: TokenPorts) {
+  /** `appAuthorizes`: a token without the claim `channels` leaves the shared channels to the app, instead of allowing none. */
+  constructor(options: TokenOptions, ports: TokenPorts, appAuthorizes = false) {
+    this.#unlisted = appAuthorizes ? ['*'] : [];
     this.#options = options;
     this.#ports = ports;
     this.replaceSecrets(options.tokenSecret);
@@ -220,11 +222,14 @@ export class Tokens {
         this.#checkAudience(payload);
         const claims = centrifugo ? this.#applyCentrifugoClaims(payload) : payload;
         if (centrifugo && claims['channel']) return { ...readChannelToken(claims, tokenLifetimeMs), keyId: id };
-        this.#checkChannelsClaim(payload, isSymmetric);
-        // an issuer with a key set may not know about halod, so by default its users may only read their own channel
-        const defaultChannels = isSymmetric ? ['*'] : [];
-        const principal = { ...readClaims(claims, tokenLifetimeMs, defaultChannels), keyId: id };
-        return centrifugo ? Object.assign(principal, { subscriptions: subscriptionsOf(payload) }) : principal;
+        this.#checkChannelsClaim(payload);
+        const subscriptions = centrifugo ? subscriptionsOf(payload) : [];
+        const listed = payload['channels'];
+        // Centrifugo's tokens list the channels that a client reads
+        const channels = centrifugo && Array.isArray(listed) ? { sub: listed } : listed;
+        const unlisted = { sub: [...this.#unlisted, ...subscriptions.filter(isSharedName)], pub: this.#unlisted };
+        const principal = { ...readClaims({ ...claims, channels: channels ?? unlisted }, tokenLifetimeMs), keyId: id };
+        return centrifugo ? Object.assign(principal, { subscriptions }) : principal;
       } catch (error) {
         if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
       }
@@ -257,11 +262,10 @@ export class Tokens {
   /** Some issuers, such as Cognito and Clerk, name the application in another claim than `aud`. @throws HalodError `unauthorized` */
   #checkAudience(payload: JWTPayload): void {
     const accepted: readonly unknown[] = this.#options.tokenAudience;
-    if (accepted.length === 0 && payload.aud !== undefined) {
-      this.#warnOnce(
-        'a token names an audience (aud), which is not checked; set --token-audience if other applications share the secret',
+    if (accepted.length === 0 && payload.aud !== undefined)
+      throw unauthorized(
+        'the token names an audience (aud), which --token-audience must accept (in createNode: tokenAudience)',
       );
-    }
     if (accepted.length === 0 || accepted.includes('*')) return;
     const claim = AUDIENCE_CLAIMS.find((name) => payload[name] !== undefined);
     if (claim === undefined)
@@ -274,27 +278,16 @@ export class Tokens {
     );
   }
 
-  /** Warns of a misspelt `channels` claim, which would silently give the default rights. @throws HalodError `unauthorized` */
-  #checkChannelsClaim(payload: JWTPayload, isSymmetric: boolean): void {
-    const claim = payload['channels'];
-    if (claim !== undefined && claim !== null) {
-      const parts = typeof claim === 'object' && !Array.isArray(claim) ? Object.keys(claim) : [];
-      const other = parts.find((name) => name !== 'sub' && name !== 'pub');
-      if (other === undefined) return;
-      return this.#warnOnce(`${quoted(other)} in a token's claim channels is ignored; only sub and pub count`);
-    }
-    const misspelling = Object.keys(payload).find(
-      (name) => /channel|^chans?$/i.test(name) || meantName(name, ['channels']),
-    );
-    const hint = misspelling ? `, but ${quoted(misspelling)}` : '';
-    const found = claim === null ? 'null as its claim channels' : `no claim channels${hint}`;
-    if (this.#options.tokenRequireChannels) {
-      if (misspelling !== undefined) this.#warnOnce(`a token has ${found}, so it is refused`);
-      throw invalid(`it has ${found}, which --token-require-channels refuses (in createNode: tokenRequireChannels)`);
-    }
-    if (misspelling === undefined) return;
-    const effect = isSymmetric ? 'all shared channels' : "only its user's own channel";
-    this.#warnOnce(`a token has ${found}, so it allows ${effect}; --token-require-channels refuses such tokens`);
+  /** @throws HalodError `unauthorized` */
+  #checkChannelsClaim({ channels }: JWTPayload): void {
+    if ((channels ?? null) === null && this.#options.tokenRequireChannels)
+      throw invalid(
+        'it has no claim channels, which --token-require-channels refuses (in createNode: tokenRequireChannels)',
+      );
+    const parts = typeOf(channels) === 'an object' ? Object.keys(channels as object) : [];
+    const other = parts.find((name) => name !== 'sub' && name !== 'pub');
+    if (other !== undefined)
+      this.#warnOnce(`${quoted(other)} in a token's claim channels is ignored; only sub and pub count`);
   }
 
   #warnOnce(text: string): void {
@@ -346,12 +339,7 @@ function notYetValid(claim: 'nbf' | 'iat', aheadMs: number): HalodError {
   return new HalodError(aheadMs <= CLOCK_AHEAD_MAX_MS ? 'unavailable' : 'unauthorized', message);
 }
 
-/** `defaultChannels` applies to a token without a channels claim. */
-function readClaims(
-  payload: JWTPayload,
-  lifetimeMs: number,
-  defaultChannels: readonly string[],
-): Omit<Principal, 'keyId'> {
+function readClaims(payload: JWTPayload, lifetimeMs: number): Omit<Principal, 'keyId'> {
   // jose has checked that the times are numbers
   const { sub, exp, iat, jti, sockets } = payload as JWTPayload & { exp: number };
   if (typeof sub !== 'string') throw invalid(`its sub must be a string, not ${typeOf(sub)}`);
@@ -376,7 +364,7 @@ function readClaims(
     info,
     // an issuer may use a claim of this name for something else, which must not make the token invalid
     sockets: Array.isArray(sockets) ? sockets.filter((name) => typeof name === 'string') : [],
-    grants: { ...readChannels(payload['channels'] ?? defaultChannels), ...times, ...id },
+    grants: { ...readChannels(payload['channels']), ...times, ...id },
   };
 }
 
@@ -386,7 +374,7 @@ function readChannelToken(payload: JWTPayload, lifetimeMs: number): Omit<Princip
   if (typeof channel !== 'string') throw invalid(`its channel must be a string, not ${typeOf(channel)}`);
   const channels = { sub: channel.includes('*') ? [] : [channel] };
   return {
-    ...readClaims({ ...payload, channels }, lifetimeMs, []),
+    ...readClaims({ ...payload, channels }, lifetimeMs),
     channel,
     ...(client ? { client: String(client) } : {}),
   };
@@ -396,6 +384,10 @@ function readChannelToken(payload: JWTPayload, lifetimeMs: number): Omit<Princip
 function subscriptionsOf({ channels, subs }: JWTPayload): readonly string[] {
   const listed = Array.isArray(channels) ? (channels as string[]).filter((name) => !name.includes('*')) : [];
   return [...new Set([...listed, ...Object.keys(typeof subs === 'object' ? (subs ?? {}) : {})])];
+}
+
+function isSharedName(name: string): boolean {
+  return !/^[@#]|\*/.test(name);
 }
 
 function readUser(sub: string): string {

@@ -1,4 +1,5 @@
 /** Runs a channel's schema on the data of a client. */
+import { HalodError } from '../../../base/errors.js';
 import type { StandardSchema } from '../../../config/options.js';
 
 type Result = Awaited<ReturnType<StandardSchema['~standard']['validate']>>;
@@ -11,7 +12,7 @@ interface MaybeZod extends StandardSchema {
 const DATE_AS_JSON = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/;
 const EXPECTS_DATE = /(?:expected|must be a) date\b/i;
 
-/** Resolves with the schema's output, or with undefined if it only gives a verdict. @throws Error that names the first issue */
+/** Resolves with the schema's output, or with undefined if it only gives a verdict. @throws HalodError that names the first issue */
 export async function validate(schema: StandardSchema, data: unknown, warn: (text: string) => void): Promise<unknown> {
   const result = await resultOf(schema, data);
   const { issues, value } = result;
@@ -26,7 +27,7 @@ export async function validate(schema: StandardSchema, data: unknown, warn: (tex
   if (typeof refused === 'string' && DATE_AS_JSON.test(refused) && EXPECTS_DATE.test(message))
     warn("a schema expects a Date, but a client's Date arrives as a string; convert it, as z.coerce.date() does");
   const place = keys.join('.');
-  throw new Error(place === '' ? message : `${place}: ${message}`);
+  throw new HalodError('refused', place === '' ? message : `${place}: ${message}`);
 }
 
 /** zod's `validate` starts an async check twice and abandons the first promise, whose rejection would end the process. */

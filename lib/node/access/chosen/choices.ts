@@ -1,9 +1,9 @@
 /** Calls the app's `subscriptions`, and keeps a `Choice` for each user who reads on this node or has just done so. */
 import { HalodError } from '../../../base/errors.js';
-import { textOfThrown } from '../../../base/thrown.js';
 import type { Core } from '../../../core/core.js';
 import { isForApps, isOfSource } from '../../../core/delivery/grants.js';
 import { withTimeout } from '../auth/app-decisions.js';
+import { errorOfHook } from '../auth/app-errors.js';
 import type { Access } from '../auth/authenticator.js';
 import { isChannel } from '../auth/authorizer.js';
 import type { AppCallbacks } from '../auth/hooks.js';
@@ -73,7 +73,9 @@ export class Choices implements ChoicePorts {
       if (!Array.isArray(answer)) throw new Error('it must return an array of channel names');
       return [...new Set(answer)].filter((name) => name !== `@${user}` && this.#isShared(name));
     } catch (error) {
-      this.warn(`subscriptions failed, so the client tries again: ${textOfThrown(error)}`);
+      // a user whom the app refuses has no channels
+      if (!errorOfHook('subscriptions', error, 'forbidden', this.warn).retry) return [];
+      if (error instanceof HalodError) this.warn(`subscriptions failed, so the client tries again: ${error.message}`);
       throw new HalodError('unavailable', "the application could not list the user's channels; try again");
     }
   }

@@ -1,5 +1,6 @@
-/** Warns operators of refused subscriptions. Any client can cause these warnings, so their number is limited. */
+/** Warns operators of refused clients. Any client can cause these warnings, so their number is limited. */
 import type { HalodError } from '../../../base/errors.js';
+import { asksForRule } from '../../../core/clients/access/refusal-reason.js';
 import { starHint } from '../../../wire/client/pattern-pages.js';
 import { ANONYMOUS } from '../../../wire/entry/entry.js';
 import type { Stats } from '../../process/stats.js';
@@ -25,6 +26,15 @@ export class ClientMistakes {
   readonly onRefusal = (account: string, channel: string, { code, message }: HalodError): void => {
     if (code === 'forbidden' && channel === NOBODYS_CHAT) return;
     this.#stats[code === 'too-many' ? 'refusedLimits' : 'refusedChannels']++;
+    this.#warnOfRefusal(account, message);
+  };
+
+  /** Warns only if the node lacks a rule, because an app that refuses a publish knows it. */
+  readonly onRefusedPublish = (user: string, message: string): void => {
+    if (asksForRule(message) && !message.includes(NOBODYS_CHAT)) this.#warnOfRefusal(user, message);
+  };
+
+  #warnOfRefusal(account: string, message: string): void {
     const now = performance.now();
     if (now - this.#windowStart > REFUSALS_WINDOW_MS) {
       this.#windowStart = now;
@@ -34,7 +44,7 @@ export class ClientMistakes {
     if (this.#refusalsInWindow > REFUSALS_MAX) return;
     const rest = this.#refusalsInWindow === REFUSALS_MAX ? ' (further refusals of this minute are only counted)' : '';
     this.#warn(`refused ${describeAccount(account)}: ${message}${rest}`);
-  };
+  }
 
   /** Warns of the first subscription to a name that looks like a pattern. */
   noteChannel(channel: string): void {

@@ -90,8 +90,14 @@ export class UserLog {
    * patterns have no session.
    */
   readonly #patternPolls = new RecentByUser<ReadonlyMap<string, number>>(POLLED_CHANNELS_MAX);
+  readonly #onRefusedPublish: ((user: string, message: string) => void) | undefined;
+
+  constructor(onRefusedPublish?: (user: string, message: string) => void) {
+    this.#onRefusedPublish = onRefusedPublish;
+  }
 
   onRefusal(user: string, action: RefusedAction, channel: string, { code, message }: Omit<ErrorBody, 'retry'>): void {
+    if (action === 'publish' && code === 'forbidden') this.#onRefusedPublish?.(user, message);
     this.#add({ type: 'refusal', user, action, channel: truncate(channel), code, message: truncate(message) });
   }
 

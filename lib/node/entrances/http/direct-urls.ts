@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { LIMITS } from '../../../base/limits.js';
-import { isLoopback } from '../../../config/complete.js';
+import { isLoopback } from '../../../config/openness.js';
 import type { DirectUrlOf } from '../../../core/clients/session/types.js';
 
 const NO_USABLE_URL = '';

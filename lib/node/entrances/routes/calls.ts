@@ -208,10 +208,6 @@ const CALLS_BY_PATH = {
         }),
         'How many nodes the cluster needs, and why',
       ),
-      'accessWarnings?': described(
-        list(TEXT),
-        'With a key, how the options of this node leave it more open than intended',
-      ),
     }),
   },
   sources: {

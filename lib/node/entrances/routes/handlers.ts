@@ -3,7 +3,7 @@
 import { plainError } from '../../../base/error-meanings.js';
 import { HalodError, withSubcode } from '../../../base/errors.js';
 import { frameBytesMaxOf, LIMITS } from '../../../base/limits.js';
-import { publishForbidden } from '../../../core/clients/access/refusal-reason.js';
+import { publishForbidden, whyNowhere } from '../../../core/clients/access/refusal-reason.js';
 import { presenceCost, rateError } from '../../../core/clients/session/request-costs.js';
 import { historyAnswer } from '../../../core/delivery/history/history-answer.js';
 import { viewerOf } from '../../../core/features/presence/types.js';
@@ -47,7 +47,6 @@ export interface ChannelCallContext
     PatternContext,
     GroupCallContext {
   readonly adminLog: AdminLog;
-  readonly accessWarnings: readonly string[];
 }
 
 const OTHER_USER = 'the request has the login of another user than its author';
@@ -60,8 +59,8 @@ export async function publish(call: Call, context: ChannelCallContext): Promise<
   // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
   if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
     // `forbidden` if another token or a login could allow it
-    const dependsOnUser = context.authenticator.requiresTokens || context.authorizer.authenticates;
-    const why = access.user === '' ? 'it is anonymous' : 'its token allows that for no channel';
+    const dependsOnUser = context.authenticator.acceptsTokens || context.authorizer.authenticates;
+    const why = access.user === '' ? 'it is anonymous' : whyNowhere(access.grants, 'publish');
     const refusal = dependsOnUser
       ? new HalodError('forbidden', `this client may not publish: ${why}`)
       : withSubcode('needs-api-key', new HalodError('unauthorized', 'publishing needs the API key'));
@@ -187,10 +186,8 @@ export function user(call: Call): void {
   chargeAndSend(call, () => JSON.stringify({ user: call.access.user }));
 }
 
-export function cluster(call: Call, { core, accessWarnings }: ChannelCallContext): void {
-  // a user with a token may read the cluster too, but must not learn what is left open
-  const showsWarnings = call.access.grants.isApp && accessWarnings.length > 0;
-  chargeAndSend(call, () => JSON.stringify({ ...core.cluster(), ...(showsWarnings && { accessWarnings }) }));
+export function cluster(call: Call, { core }: ChannelCallContext): void {
+  chargeAndSend(call, () => JSON.stringify(core.cluster()));
 }
 
 export async function group(call: Call, context: ChannelCallContext): Promise<void> {

@@ -184,7 +184,8 @@ export class Router {
     const { authenticator } = this.#context;
     const given = credentialsFrom(request, target.query);
     // in an inspection call, `user` is the user to inspect, not the caller
-    const credentials = callers.includes('inspect') ? { ...given, user: '' } : given;
+    const user = callers.includes('inspect') ? '' : given.user;
+    const credentials = { ...given, user, needsKey: !callers.includes('client') };
     if (authenticator.isApiKey(credentials.bearer)) keepWhileAnswering(port.keeper, response);
     const chargedBytes = request.method === 'POST' && callers.includes('client') ? announcedBytes(request) : 0;
     const { access, quotas } = await admitRequest(request, credentials, chargedBytes, this.#context);

@@ -176,7 +176,7 @@ function losesCredentials(
   // a page of another origin must not send cookies after a redirect, even if it has none yet
   if (authorizer.authenticates) return (headers.authorization ?? headers.cookie ?? headers.origin) !== undefined;
   // losing the API key only matters if readers without it are restricted
-  return access.grants.isApp === true && (authenticator.requiresTokens || authorizer.authorizes);
+  return access.grants.isApp === true && (!authenticator.isOpen || authorizer.authorizes);
 }
 
 /**
@@ -186,7 +186,7 @@ function losesCredentials(
 function searchWithToken(request: IncomingMessage, target: Target, context: SubscribeContext): string {
   const query = new URLSearchParams(target.query);
   const { bearer } = credentialsFrom(request, target.query);
-  if (bearer !== '' && context.authenticator.requiresTokens && !query.has('token')) query.set('token', bearer);
+  if (bearer !== '' && context.authenticator.acceptsTokens && !query.has('token')) query.set('token', bearer);
   const proof = context.origins.originProofFor(request);
   if (proof !== null) query.set(ORIGIN_PROOF_PARAMETER, proof);
   return query.size === 0 ? '' : `?${query}`;

@@ -1,13 +1,11 @@
 /** Options for a node inside an app, in addition to the options of every node. */
 import cluster from 'node:cluster';
-import type { Server as HttpServer, IncomingMessage } from 'node:http';
+import type { Server as HttpServer } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
-import { HalodError } from '../../../base/errors.js';
-import { isLoopback } from '../../../config/complete.js';
 import { nodeUrlOf } from '../../../config/node-url.js';
+import { isLoopback } from '../../../config/openness.js';
 import { type NodeOptions, OptionError } from '../../../config/options.js';
 import type { AppCallbacks } from '../../access/auth/hooks.js';
-import { isProxied } from '../../access/auth/proxied.js';
 
 /** An `http.Server` or an `https.Server`. */
 export type AppServer = HttpServer | HttpsServer;
@@ -55,17 +53,4 @@ export function checkSeeds(options: NodeOptions): void {
       `clusterSecret: ${remote} may be another machine, so the nodes need a common secret`,
     );
   }
-}
-
-/**
- * A process that connects as a node can read everything. So without a cluster secret, only processes on this machine may do so.
- * @throws HalodError `forbidden`
- */
-export function checkSameMachine({ socket, headers }: IncomingMessage): void {
-  const isSameMachine = isLoopback(socket.remoteAddress ?? '') || socket.remoteAddress === socket.localAddress;
-  if (isSameMachine && !isProxied(headers)) return;
-  throw new HalodError(
-    'forbidden',
-    'nodes on other machines can only connect with a cluster secret, which must be the same on all nodes',
-  );
 }

@@ -49,7 +49,7 @@ export interface EndpointPorts {
   /** Whether connections have passed `newcomers` before their first request, as they do for a TLS handshake. */
   hasQueued(): boolean;
   /** @throws HalodError if the sender may not connect as a node */
-  checkNode(request: IncomingMessage): void;
+  checkNode?(request: IncomingMessage): void;
 }
 
 interface EndpointParts {
@@ -185,8 +185,7 @@ export class HttpEndpoint {
     const { context, links, gateway } = this.#parts!;
     const target = readTarget(request.url ?? '/');
     if (target.path === PEER_PATH) {
-      this.#ports.checkNode(request);
-      context.authenticator.proxyGuard.checkNode(request);
+      this.#ports.checkNode?.(request);
       // only browsers send an origin, and a web page is not a node
       if (request.headers.origin !== undefined) throw new HalodError('forbidden', 'this path is for other nodes');
       this.#peerServer.handleUpgrade(request, socket, head, (ws) => {

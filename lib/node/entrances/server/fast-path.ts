@@ -13,8 +13,8 @@ import type { NodeOptions } from '../../../config/options.js';
 import { type PublishCall, readPublishBody } from '../../../wire/client/codec-json.js';
 import type { Access, Authenticator } from '../../access/auth/authenticator.js';
 import { credentialsFrom } from '../../access/auth/credentials.js';
+import { isForwarded } from '../../access/auth/forwarded.js';
 import type { Origins } from '../../access/auth/origin.js';
-import { isProxied } from '../../access/auth/proxied.js';
 import type { PublishHook } from '../../access/auth/publish-hook.js';
 import { refusalDelayMs } from '../../access/limits/intake.js';
 import type { Quotas } from '../../access/limits/quotas.js';
@@ -148,7 +148,7 @@ class FastConnection {
       checkBodyHeaders(headers);
       const credentials = credentialsFrom(head, NO_QUERY);
       if (authenticator.trustsEveryone) {
-        if (authenticator.proxyGuard.screenClient({ socket: this.socket, headers }) || isProxied(headers)) return null;
+        if (isForwarded(headers)) return null;
         this.#hasAddressLimits ??= quotas.limitsAddressOf({ socket: this.socket, headers });
         if (this.#hasAddressLimits || !origins.allowsHost(head)) return null;
       } else if (!authenticator.isApiKey(credentials.bearer)) return null;

@@ -11,7 +11,7 @@ import { isWildcard } from '../../process/net/listen-url.js';
 import type { Stats } from '../../process/stats.js';
 import { Certificate } from '../../process/tls/certificate.js';
 import type { SocketGateway } from '../sockets/gateway.js';
-import { checkSameMachine, DEFAULT_PATH, type Embedding } from './embedding.js';
+import { DEFAULT_PATH, type Embedding } from './embedding.js';
 import { createWebSocketServer, type ServerContext } from './endpoint.js';
 import { HttpListener, REQUEST_TIMEOUTS } from './http-listener.js';
 import { ownUrl } from './own-url.js';
@@ -31,11 +31,8 @@ export class Listeners {
     this.#warn = warn;
     this.certificate = new Certificate(options, warn);
     const { server, path = DEFAULT_PATH } = embedding;
-    // for an app's server: without a cluster secret, only nodes on this machine may connect
-    const checkNode = options.clusterSecret.length > 0 || options.insecure ? () => undefined : checkSameMachine;
     const timeouts = { ...REQUEST_TIMEOUTS, idleMs: options.idleTimeoutMs };
-    this.#public =
-      server === undefined ? new HttpListener(stats, timeouts) : new ServerMount(server, path, stats, checkNode);
+    this.#public = server === undefined ? new HttpListener(stats, timeouts) : new ServerMount(server, path, stats);
     // connections of operators do not count in the metrics, so this listener has its own counter
     this.#admin = options.adminPort === null ? null : new HttpListener({ sockets: 0, tlsHandshakes: 0 }, timeouts);
   }
@@ -70,7 +67,6 @@ export class Listeners {
   /** @throws Error if files that are to be served cannot be read */
   async prepare(context: ServerContext, links: Pick<PeerLinks, 'accept'>): Promise<void> {
     this.certificate.setUrl(context.url);
-    if (this.#public instanceof HttpListener) context.authenticator.proxyGuard.warnOfOwnPort();
     if (isWildcard(new URL(context.url).hostname))
       this.#warn(`no other machine can connect to ${context.url}; set --advertise to an address of this machine`);
     if (this.#options.sockets.length > 0) {

@@ -71,15 +71,10 @@ export class ServerMount {
   #abortListen: (() => void) | undefined;
 
   /**
-   * `path` begins with a slash and does not end with one. `checkNode` throws if the sender may not connect as a node.
+   * `path` begins with a slash and does not end with one.
    * @throws OptionError if another node serves the path
    */
-  constructor(
-    server: AppServer,
-    path: string,
-    stats: Pick<Stats, 'sockets'>,
-    checkNode: (request: IncomingMessage) => void,
-  ) {
+  constructor(server: AppServer, path: string, stats: Pick<Stats, 'sockets'>) {
     const marked = server as { [PATHS]?: Map<string, ServerMount> };
     marked[PATHS] ??= new Map();
     this.#mounts = marked[PATHS];
@@ -97,7 +92,6 @@ export class ServerMount {
       keeper: { keep: () => undefined, release: () => undefined },
       hasRoom: () => this.#busy.size <= this.#limits.connections,
       hasQueued: () => false,
-      checkNode,
     });
     this.#stopIntercepting = intercept(server, path, (...args) => this.#handle(...args));
     subscribe(ACCEPTED, this.#onAccepted);

@@ -8,14 +8,12 @@ import type { Core } from '../../../core/core.js';
 import { AppDecisions } from '../../access/auth/app-decisions.js';
 import type { Access, Authenticator, Credentials } from '../../access/auth/authenticator.js';
 import type { Authorizer } from '../../access/auth/authorizer.js';
-import type { Origins } from '../../access/auth/origin.js';
 import type { UserLog } from '../../access/logs/user-log.js';
 
 export interface RightsContext {
   readonly core: Core;
   readonly authenticator: Authenticator;
   readonly authorizer: Authorizer;
-  readonly origins: Origins;
   readonly userLog: UserLog;
 }
 
@@ -38,9 +36,7 @@ export class SocketRights {
     request: IncomingMessage,
     context: RightsContext,
   ): Promise<SocketRights> {
-    const { authenticator, authorizer, origins } = context;
-    const isRestricted = authenticator.acceptsTokens || authorizer.authorizes;
-    if (!isRestricted && !authenticator.isApiKey(credentials.bearer)) origins.checkSameOrigin(request);
+    const { authenticator, authorizer } = context;
     const rights = new SocketRights(name, await authenticator.authenticate(credentials, request), context);
     await authorizer.ask(rights.#access, 'subscribe', [name]);
     rights.check();
@@ -56,7 +52,10 @@ export class SocketRights {
     const { permissions } = this.#context.core;
     permissions.checkNotRevoked(this.#access);
     if (permissions.maySubscribe(this.#access, this.#name)) return;
-    const refusal = new HalodError('forbidden', `this client may not use the socket ${this.#name}`);
+    const refusal = new HalodError(
+      'forbidden',
+      `this client may not use the socket ${this.#name}; a token's claim sockets or authorize must allow it`,
+    );
     this.#context.userLog.onRefusal(this.#access.user, 'subscribe', '', refusal);
     throw permissions.refuseReading(this.#access, this.#name, refusal);
   }
@@ -67,10 +66,7 @@ export class SocketRights {
   }
 
   #forSockets(access: Access, decisions = access.grants.decisions): Access {
-    const { authenticator, authorizer } = this.#context;
-    // where tokens decide, leaving the token out must not give a client more rights
-    const needsToken = authenticator.acceptsTokens && !authorizer.authorizes && !access.grants.isApp;
-    const subscribe = access.sockets ?? (needsToken ? [] : 'all');
+    const subscribe = access.sockets ?? (access.grants.isApp || decisions ? 'all' : []);
     return { ...access, grants: { ...access.grants, subscribe, ...(decisions && { decisions }) } };
   }
 }

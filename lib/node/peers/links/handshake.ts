@@ -175,6 +175,6 @@ function open(cipher: LinkCipher, bytes: Uint8Array): Uint8Array {
 function wrongSecret(): HandshakeError {
   return new HandshakeError(
     'secret',
-    'both nodes need the same cluster secret and the same API key, and the same name in --cluster',
+    'both nodes need the same cluster secret, API key and --cluster; with no secret, one user on one machine',
   );
 }

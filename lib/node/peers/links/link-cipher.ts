@@ -20,6 +20,9 @@ const TAG_BYTES = 16;
 /** What precedes the 32 bytes of an X25519 public key in its DER encoding. */
 const X25519_DER_HEADER = Buffer.from('302a300506032b656e032100', 'hex');
 
+/** What nodes with `--insecure` prove to each other. */
+export const NO_SECRET: Uint8Array = new Uint8Array(32);
+
 export interface EphemeralKeys {
   readonly publicKey: Uint8Array;
   readonly privateKey: KeyObject;
@@ -31,7 +34,6 @@ export interface EphemeralKeys {
  * start), so that guessing secrets from a recorded handshake is expensive.
  */
 export function stretchSecrets(clusterSecret: string, apiKey: string, cluster: string): Uint8Array {
-  if (clusterSecret === '' && apiKey === '') return new Uint8Array(32);
   const secrets = JSON.stringify([clusterSecret, apiKey]);
   return scryptSync(secrets, `halod cluster ${cluster}`, 32, { N: 16_384, r: 8, p: 1 });
 }

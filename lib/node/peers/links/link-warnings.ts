@@ -3,7 +3,7 @@
 import { escapeControls } from '../../../base/control-characters.js';
 import { OLDEST_RELEASE } from '../../../base/oldest-release.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import { isLoopback } from '../../../config/complete.js';
+import { isLoopback } from '../../../config/openness.js';
 import { expectedMembers, type SavedMembership } from '../../../core/cluster/membership/memory.js';
 import { type DialFailure, isLive, type Member } from '../../../core/cluster/membership/types.js';
 import type { Core } from '../../../core/core.js';

@@ -23,6 +23,7 @@ const PLAIN: readonly string[] = [
   'tokenRequireChannels',
   'authSubscriptions',
   'anonymous',
+  'usersMay',
   'origins',
   'insecure',
   'mutualTls',
@@ -61,7 +62,7 @@ export async function digestsOf(options: NodeOptions): Promise<Announcement['set
 function comparedPartOf(options: NodeOptions, key: keyof NodeOptions): unknown {
   if (key === 'sockets') return [...readSockets(options.sockets).keys()];
   if (key === 'sources') return options.sources.map(({ name, channel }) => JSON.stringify([name, channel]));
-  if (key === 'anonymous') return options.anonymous !== false;
+  if (key === 'anonymous') return options.anonymous ?? false;
   if (key !== 'channels') return options[key];
   return readChannelPatterns(options.channels)
     .filter(({ keys, presence }) => keys !== undefined || presence !== undefined)

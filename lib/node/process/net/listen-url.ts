@@ -1,7 +1,7 @@
 /** The URL at which others reach a server that listens on a host and a port. */
 import { isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
-import { isLoopback } from '../../../config/complete.js';
+import { isLoopback } from '../../../config/openness.js';
 
 const IPV4_LINK_LOCAL = '169.254.';
 const IPV6_LINK_LOCAL = 'fe80';

@@ -1,4 +1,4 @@
-/** With `anonymous: false`, a client without a verified user gets nothing, at any entrance. */
+/** By default, a client without a verified user gets nothing, at any entrance. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import test, { type ExecutionContext } from 'ava';
@@ -11,7 +11,7 @@ import { PROTOCOLS } from '../../entrances/pipeline/visitors.js';
 import { call, post, startNode, TestSocket, until } from '../../running.js';
 
 const LOGIN: CreateNodeOptions = {
-  anonymous: false,
+  usersMay: ['read:*', 'publish:*'],
   centrifugo: true,
   authenticate: ({ headers }) => (headers.authorization === 'Bearer alice' ? { user: 'alice' } : null),
 };
@@ -20,6 +20,7 @@ async function startApp(t: ExecutionContext, options: CreateNodeOptions) {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const node = await createNode({ server, ...options });
+  node.on('warning', () => undefined);
   t.teardown(() => node.close({ drain: false }).finally(() => server.close().closeAllConnections()));
   return node;
 }
@@ -54,16 +55,12 @@ for (const [what, options] of Object.entries<CreateNodeOptions>({
     t.is((await call(node, '/readyz')).status, 200);
   });
 
-test('the API key passes, and so does a claimed name at an insecure node', async (t) => {
+test('the API key passes, and a wrong one is named', async (t) => {
   const apiKey = 'the key of this test';
   const node = await startApp(t, { anonymous: false, apiKey });
   t.is((await post(node, '/v1/publish', { channel: 'a', data: 1 }, { authorization: `Bearer ${apiKey}` })).status, 200);
   const wrongKey = await call(node, '/v1/history/a', { headers: { authorization: 'Bearer wrong' } });
   t.regex(wrongKey.body.error.message, /a login is required; if an API key was sent, it is wrong/);
-
-  const insecure = await startNode(t, { anonymous: false, insecure: true });
-  t.is((await call(insecure, '/v1/history/a?user=alice')).status, 200);
-  t.is((await call(insecure, '/v1/history/a')).status, 401);
 });
 
 test('a valid token without a user is refused', async (t) => {
@@ -77,7 +74,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const)
   test(`over ${transport}, a page can tell a missing login from an outage`, async (t) => {
     let isDown = true;
     const outage = Object.assign(new Error('down'), { code: 'ECONNREFUSED' });
-    const node = await startApp(t, { anonymous: false, authenticate: () => (isDown ? Promise.reject(outage) : null) });
+    const node = await startApp(t, { authenticate: () => (isDown ? Promise.reject(outage) : null) });
     node.on('warning', () => undefined);
     const client = connect(node.url, { transports: [transport] }).on('error', () => undefined);
     t.teardown(() => client.on('state', () => undefined).close());

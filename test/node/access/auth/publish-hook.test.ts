@@ -17,7 +17,13 @@ import { post, startNode, until } from '../../running.js';
 const KEY = 'k'.repeat(32);
 
 async function startApp(t: ExecutionContext, options: CreateNodeOptions): Promise<Node> {
-  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann', info: 'A' }), apiKey: KEY, ...options });
+  const node = await createNode({
+    port: 0,
+    usersMay: ['read:*', 'publish:*'],
+    authenticate: () => ({ user: 'ann', info: 'A' }),
+    apiKey: KEY,
+    ...options,
+  });
   t.teardown(() => node.close({ drain: false }));
   return node;
 }
@@ -51,8 +57,8 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
         t.deepEqual(who, { user: 'ann', info: 'A' });
         ids.set(n, (ids.get(n) ?? new Set<string>()).add(id));
         await pause(9 - n);
-        if (n % 3 === 1) throw new Error(`no ${n}`);
-        return n % 3 === 2 ? -n : undefined;
+        if (n % 3 === 1) throw new HalodError('refused', `no ${n}`);
+        return n % 3 === 2 ? { data: -n } : undefined;
       },
     });
     const client = clientOf(t, [node.url], transport);
@@ -89,7 +95,7 @@ for (const [probed, code] of [
 ] as const) {
   test(`if the hook refuses a retry, and the owner's search for it ends with \`${probed}\`, the client gets \`${code}\``, async (t) => {
     const ports = { stats: new Stats(), newId: () => 'new', publish: async () => refusal(probed), warn: () => {} };
-    const hook = new PublishHook(DEFAULTS, () => Promise.reject(new Error('the room is closed')), ports);
+    const hook = new PublishHook(DEFAULTS, () => false, ports);
     const retry = { channel: 'room', data: '1', id: 'one', ageMs: 5_000 };
     await t.throwsAsync(hook.check({ user: 'ann', grants: ALL_GRANTS }, 'ann', retry), { code });
   });
@@ -220,8 +226,8 @@ test('one message goes to many channels, each with a result of its own', async (
 test('a hook can refuse the removal of a key, but cannot turn it into a value', async (t) => {
   const node = await startApp(t, {
     onPublish({ user }, _channel, data, { key }) {
-      if (key === 'fixed' && data === null) throw new Error('it stays');
-      return { ...data, by: user };
+      if (key === 'fixed' && data === null) throw new HalodError('refused', 'it stays');
+      return { data: { ...data, by: user } };
     },
   });
   const room = clientOf(t, [node.url]).subscribe('room');
@@ -257,9 +263,13 @@ test('a hook that could not work is refused at the start, and a misspelled one g
 });
 
 test('the error for a client that may read but not publish names the cause', async (t) => {
-  const anonymous = await startApp(t, { authenticate: () => null, onPublish() {} });
+  const anonymous = await startApp(t, { anonymous: true, authenticate: () => null, onPublish() {} });
   t.regex(await outcomeOf(clientOf(t, [anonymous.url]).publish('room', 1)), /^forbidden: an anonymous client/);
-  const readOnly = await startApp(t, { authorize: (_who, action) => action === 'subscribe', onPublish() {} });
+  const readOnly = await startApp(t, {
+    usersMay: [],
+    authorize: (_who, action) => action === 'subscribe',
+    onPublish() {},
+  });
   t.regex(await outcomeOf(clientOf(t, [readOnly.url]).publish('room', 1)), /^forbidden: this client may not publish/);
 });
 
@@ -300,5 +310,17 @@ test('the node warns once if --publish-url answers with data that is not wrapped
   for (const count of [0, 1, 1]) {
     await client.publish('room', { text: 'rude' });
     t.is(warnings.filter((warning) => warning.includes('stored unchanged')).length, count);
+  }
+});
+
+test('a narrower rule without a schema leaves the wider one in force, in either order', async (t) => {
+  const validate = (value: unknown) => (typeof value === 'string' ? { value } : { issues: [{ message: 'no text' }] });
+  const rules = Object.entries({ 'room:*': { schema: { '~standard': { validate } } }, 'room:help:*': { history: 1 } });
+  for (const ordered of [rules, rules.toReversed()]) {
+    const node = await startApp(t, { channels: Object.fromEntries(ordered) });
+    const client = clientOf(t, [node.url]);
+    t.is(await outcomeOf(client.publish('room:help:1', 1)), 'refused: no text');
+    for (const text of ['a', 'b']) await client.publish('room:help:1', text);
+    t.deepEqual(await stored(node, 'room:help:1'), ['b']);
   }
 });

@@ -8,7 +8,7 @@ globalThis.Promise = class<T> extends Promise<T> {};
 
 test('nodes form a cluster and tell users from visitors although the global Promise is replaced', async (t) => {
   const authenticate: Authenticate = async ({ headers }) => (headers.cookie ? { user: headers.cookie } : null);
-  const options = { slots: 16, anonymous: false, authenticate };
+  const options = { slots: 16, usersMay: ['read:*', 'publish:*'], authenticate };
   const [node] = await startCluster(t, 2, options);
   const headers = { cookie: 'alice' };
   const client = connect(node!.url, { headers });

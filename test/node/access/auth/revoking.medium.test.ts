@@ -49,7 +49,7 @@ async function startReader(t: ExecutionContext, url: string, options: Parameters
 
 for (const transport of TRANSPORTS) {
   test(`over ${transport}: a user kicked from one channel loses it on every node, and can still read others`, async (t) => {
-    const nodes = await startCluster(t, 2, { tokenSecret: SECRET, apiKey: KEY });
+    const nodes = await startCluster(t, 2, { usersMay: ['read:*', 'publish:*'], tokenSecret: SECRET, apiKey: KEY });
     const token = await sign({ iat: secondsFromNow(-10) });
     const clients = await Promise.all(nodes.map(({ url }) => startReader(t, url, { token, transports: [transport] })));
     const kicked = await post(nodes[0]!, '/v1/kick', { user: 'bob', channel: 'room' }, asApp);
@@ -84,7 +84,7 @@ for (const transport of TRANSPORTS) {
   });
 
   test(`over ${transport}: after a user's tokens are revoked, only a client that gets a new token stays connected`, async (t) => {
-    const node = await startNode(t, { tokenSecret: SECRET, apiKey: KEY });
+    const node = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret: SECRET, apiKey: KEY });
     const old = await sign({ iat: secondsFromNow(-10) });
     let tokenCalls = 0;
     // the new token is dated ahead, because the revocation includes tokens issued in the same second
@@ -116,7 +116,7 @@ test('an EventSource that resumes after its user was disconnected is refused, un
 test('revocations survive a restart of the only node', async (t) => {
   const data = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(data, { recursive: true, force: true }));
-  const options = { data, tokenSecret: SECRET, apiKey: KEY };
+  const options = { data, usersMay: ['read:*', 'publish:*'], tokenSecret: SECRET, apiKey: KEY };
   const first = await startNode(t, options);
   const iat = secondsFromNow(-10);
   const [stolen, other] = [await sign({ iat, jti: 'stolen' }), await sign({ iat, jti: 'other' })];
@@ -130,7 +130,7 @@ test('revocations survive a restart of the only node', async (t) => {
 });
 
 test('only apps can revoke access, and a call with missing, extra or invalid fields does nothing', async (t) => {
-  const node = await startNode(t, { tokenSecret: SECRET, apiKey: KEY });
+  const node = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret: SECRET, apiKey: KEY });
   const asUser = { authorization: `Bearer ${await sign({})}` };
   t.is((await post(node, '/v1/disconnect', { user: 'alice' }, asUser)).status, 401);
   for (const [path, body] of [

@@ -11,7 +11,13 @@ import { post, TestSocket, until } from '../../running.js';
 const SLOW_MS = TIMEOUTS.suspectMs + TIMEOUTS.suspectGraceMs + 1_000;
 
 async function startApp(t: ExecutionContext, options: CreateNodeOptions): Promise<Node> {
-  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann' }), apiKey: 'k'.repeat(32), ...options });
+  const node = await createNode({
+    port: 0,
+    usersMay: ['read:*', 'publish:*'],
+    authenticate: () => ({ user: 'ann' }),
+    apiKey: 'k'.repeat(32),
+    ...options,
+  });
   t.teardown(() => node.close({ drain: false }));
   return node;
 }
@@ -146,7 +152,7 @@ test('nor does it see one that skips a number in a socket', async (t) => {
 
 test('a numbered message that is sent again is not shown to the hook again, unless it has changed', async (t) => {
   const seen: unknown[] = [];
-  const node = await startApp(t, { onPublish: (_who, _channel, data) => `${data} ${seen.push(data)}` });
+  const node = await startApp(t, { onPublish: (_who, _channel, data) => ({ data: `${data} ${seen.push(data)}` }) });
   const send = (seq: number, data: string) =>
     post(node, '/v1/publish', { channel: 'room', publisher: 'publisher', seq, data });
   for (const data of ['a', 'a', 'other']) await send(1, data);
@@ -156,7 +162,7 @@ test('a numbered message that is sent again is not shown to the hook again, unle
 
 test('a message that was not stored at first is stored as the hook has changed it then', async (t) => {
   let calls = 0;
-  const node = await startApp(t, { onPublish: (_who, _channel, data) => `${data} ${++calls}` });
+  const node = await startApp(t, { onPublish: (_who, _channel, data) => ({ data: `${data} ${++calls}` }) });
   const claim = { channel: 'room', publisher: 'publisher', seq: 1, key: 'seat', ifAbsent: true, data: 'ann' };
   await node.publish('room', 'bob', { key: 'seat' });
   t.is((await post(node, '/v1/publish', claim)).status, 409);

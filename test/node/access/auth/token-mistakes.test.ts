@@ -1,4 +1,4 @@
-/** A token that is refused is told what is wrong with it, and a slip in the claim `channels` does not go unnoticed. */
+/** A token that is refused is told what is wrong with it, and a slip in a claim allows nothing. */
 import { createHmac } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import { connect } from '../../../../lib/client/index.js';
@@ -59,28 +59,25 @@ test('a refusal blames the API key only if the caller may have sent one', async 
   t.regex(await response.text(), /the API key is wrong/);
 });
 
-test('each slip for the claim channels is logged once, and the token keeps its rights', async (t) => {
+test('a slip in the claim channels allows no shared channel, and the refusal names the claim', async (t) => {
   const { answerTo, warnings } = await start(t);
-  for (const claim of ['channel', 'Channels', 'chanels', 'allowed_channels']) {
-    for (const sub of ['ann', 'bob']) t.is(await answerTo(sign({ sub, [claim]: ['other'] })), 'allowed');
-    t.regex(
-      warnings.splice(0).join('\n'),
-      new RegExp(`^a token has no claim channels, but "${claim}", so it allows all.*$`),
-    );
-  }
-  await answerTo(sign({ channels: null }));
-  t.regex(warnings.pop()!, /null as its claim channels/);
-  await answerTo(sign({ channels: { subscribe: ['room'] } }));
-  t.regex(warnings.splice(0)[0]!, /"subscribe" .* only sub and pub count/);
-  for (const claims of [{}, { merchant: 1, name: 'Ann' }, { channel: 'web', channels: ['room'] }])
-    t.is(await answerTo(sign(claims)), 'allowed');
-  t.deepEqual(warnings, []);
+  for (const claims of [{}, { channel: ['room'] }, { Channels: ['room'] }, { channels: null }])
+    t.regex(await answerTo(sign(claims)), /allows no shared channel; list it in the claim channels/);
+  t.not(await answerTo(sign({ channels: { subscribe: ['room'] } })), 'allowed');
+  t.regex(warnings.join(), /"subscribe" .* only sub and pub count/);
+});
+
+test('a token for an audience is refused, unless the node was given that audience', async (t) => {
+  const token = sign({ aud: 'shop', channels: ['room'] });
+  t.regex(await (await start(t)).answerTo(token), /names an audience.*--token-audience/);
+  t.regex(await (await start(t, { tokenAudience: ['chat'] })).answerTo(token), /for another application/);
+  t.is(await (await start(t, { tokenAudience: ['shop'] })).answerTo(token), 'allowed');
 });
 
 test('with tokenRequireChannels, a token without the claim is refused', async (t) => {
   const { answerTo } = await start(t, { tokenRequireChannels: true });
   t.regex(await answerTo(sign({})), /it has no claim channels/);
-  t.regex(await answerTo(sign({ channel: ['room'] })), /no claim channels, but "channel"/);
-  t.regex(await answerTo(sign({ channels: null })), /null as its claim channels/);
+  t.regex(await answerTo(sign({ channel: ['room'] })), /no claim channels/);
+  t.regex(await answerTo(sign({ channels: null })), /no claim channels/);
   t.is(await answerTo(sign({ channels: ['room'] })), 'allowed');
 });

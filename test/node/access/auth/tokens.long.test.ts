@@ -10,7 +10,7 @@ const KEY = 'the api key';
 const DAY_S = 86_400;
 
 function sign(claims: JWTPayload, secret = SECRET, expires: string | number = '1h'): Promise<string> {
-  return new SignJWT(claims)
+  return new SignJWT({ channels: ['*'], ...claims })
     .setProtectedHeader({ alg: 'HS256' })
     .setExpirationTime(expires)
     .sign(new TextEncoder().encode(secret));
@@ -249,7 +249,7 @@ test('a reader with the API key is not redirected, because the key must not be i
 
 test('a node that other machines can reach does not start without secrets', async (t) => {
   const error = await t.throwsAsync(startNode(t, { host: '0.0.0.0' }));
-  t.regex(error!.message, /--cluster-secret, --api-key, --token-secret, --token-jwks or --auth-url/);
+  t.regex(error!.message, /you must also set: --cluster-secret/);
   const open = await startNode(t, { host: '0.0.0.0', insecure: true });
   t.notRegex(open.url, /0\.0\.0\.0/);
 });

@@ -23,7 +23,7 @@ async function open(t: ExecutionContext, url: string, user: string): Promise<Tes
 
 test.serial('messages that a user sends too fast are delayed but not lost, and other users do not wait', async (t) => {
   refillSteadily(t);
-  const { url } = await startNode(t, { tokenSecret, userMessageRate: 20 });
+  const { url } = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret, userMessageRate: 20 });
   const [alice, bob] = [await open(t, url, 'alice'), await open(t, url, 'bob')];
   for (const each of [alice, bob]) await each.waitFor('connected');
   // the messages are so large that the node reads only a few at a time
@@ -40,7 +40,7 @@ test.serial('messages that a user sends too fast are delayed but not lost, and o
 
 test.serial('messages that were sent too fast and still wait when their client disconnects are dropped', async (t) => {
   refillSteadily(t);
-  const { url, stats } = await startNode(t, { tokenSecret, userMessageRate: 10 });
+  const { url, stats } = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret, userMessageRate: 10 });
   const clients = await Promise.all(Array.from({ length: 50 }, () => open(t, url, 'alice')));
   for (const client of clients) await client.waitFor('connected');
   const publish = { type: 'publish', ref: 1, messages: [{ channel: 'room', data: 1 }] };
@@ -55,7 +55,7 @@ test.serial('messages that were sent too fast and still wait when their client d
 });
 
 test('a user who publishes too much over HTTP is asked to try again later', async (t) => {
-  const node = await startNode(t, { tokenSecret, userMessageRate: 100 });
+  const node = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret, userMessageRate: 100 });
   const messages = new Array(1_000).fill({ channel: 'a', data: 1 });
   const publish = async (user: string): Promise<number> =>
     (await post(node, '/v1/publish', { messages }, { authorization: `Bearer ${await tokenOf(user)}` })).status;
@@ -66,7 +66,7 @@ test('a user who publishes too much over HTTP is asked to try again later', asyn
 });
 
 test('the number of connections of a user is limited, over all transports together', async (t) => {
-  const { url } = await startNode(t, { tokenSecret, userConnections: 2 });
+  const { url } = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret, userConnections: 2 });
   const token = await tokenOf('alice');
   const first = await open(t, url, 'alice');
   await first.waitFor('connected');
@@ -125,7 +125,7 @@ test('if many clients of one address request megabytes, only one gets them, and 
 });
 
 test('before its token is checked, a client cannot make the node buffer more than a small frame', async (t) => {
-  const { url } = await startNode(t, { tokenSecret });
+  const { url } = await startNode(t, { usersMay: ['read:*', 'publish:*'], tokenSecret });
   const frame = 'x'.repeat(LIMITS.unauthenticatedFrameBytesMax + 1);
   const stranger = await new TestSocket(t, `${url}/v1/ws`).opened();
   stranger.send(frame);

@@ -33,7 +33,13 @@ test('many wrong keys or tokens cause one warning, with the reason', async (t) =
   t.regex(await reason({ tokenSecret }, await sign('o'.repeat(40), '1h')), /not signed with a key/);
   t.regex(await reason({ tokenSecret, tokenRequireChannels: true }, await sign(tokenSecret, '1h')), /channels/);
   t.regex(await reason({ authenticate: () => null }, 'old'), /API key/);
-  t.regex(await reason({ authenticate: () => Promise.reject(new Error('no session')) }, 'old'), /API key/);
+  t.regex(
+    await reason(
+      { authenticate: () => Promise.reject(Object.assign(new Error('no session'), { retry: false })) },
+      'old',
+    ),
+    /API key/,
+  );
 });
 
 test('expired and missing tokens, and those that the app accepts, cause none', async (t) => {

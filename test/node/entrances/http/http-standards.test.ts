@@ -12,7 +12,7 @@ const secret = 'a-secret-of-some-length';
 const MESSAGE = '{"channel":"a","data":"é"}';
 
 test('a body in chunks counts with its real size', async (t) => {
-  const node = await startNode(t, { tokenSecret: secret, userByteRate: 10_000 });
+  const node = await startNode(t, { tokenSecret: secret, userByteRate: 10_000, usersMay: ['publish:*'] });
   const url = `${node.url}/v1/publish?token=${await createToken({ user: 'ann', secret })}`;
   const statusOf = async (body: string): Promise<number> => {
     const outgoing = request(url, { method: 'POST', agent: false, headers: { 'transfer-encoding': 'chunked' } });

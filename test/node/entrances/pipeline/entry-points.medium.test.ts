@@ -310,7 +310,7 @@ test('authenticate cannot give several users one name by mistake', async (t) => 
   const node = await createNode({ port: 0, authenticate: () => ({ user: user as string }) });
   t.teardown(() => node.close({ drain: false }));
   node.on('warning', () => undefined);
-  for (user of [{ id: 1 }, false, Number.NaN, 2 ** 60]) t.is((await call(node, '/v1/user')).status, 401);
+  for (user of [{ id: 1 }, false, Number.NaN, 2 ** 60]) t.is((await call(node, '/v1/user')).status, 503);
   for (user of [7, 7n, { toString: () => '7' }]) t.deepEqual((await call(node, '/v1/user')).body, { user: '7' });
 });
 

@@ -23,7 +23,7 @@ interface Scene {
 type Guard = readonly [options: CreateNodeOptions, check: (t: ExecutionContext, scene: Scene) => Promise<void>];
 
 function tokenOf(claims: Partial<NewToken> = {}): Promise<string> {
-  return createToken({ user: 'ann', secret: SECRET, ...claims });
+  return createToken({ user: 'ann', secret: SECRET, channels: { sub: ['*'], pub: ['*'] }, ...claims });
 }
 
 /** Whether the visitor may read the channel, query its history, and publish to it. */
@@ -112,7 +112,7 @@ const GUARDS: Readonly<Record<string, Guard>> = {
   'the schema and the hook see each message': [
     {
       channels: { room: { schema: NOT_ONE } },
-      onPublish: ({ user }, _channel, data) => (data === 'spam' ? Promise.reject(new Error('no')) : `${user}: ${data}`),
+      onPublish: ({ user }, _channel, data) => data !== 'spam' && { data: `${user}: ${data}` },
     },
     async (t, { node, enter }) => {
       const ann = await enter();
@@ -217,10 +217,7 @@ const GUARDS: Readonly<Record<string, Guard>> = {
   ],
   'a publish without any right is counted and listed': [{}, refusesPublish('forbidden', { channels: { pub: [] } })],
   'a publish that is too large is counted and listed': [{}, refusesPublish('too-large', {}, 'x'.repeat(70_000))],
-  'a publish that the hook refuses is counted and listed': [
-    { onPublish: () => Promise.reject(new Error('no')) },
-    refusesPublish('refused'),
-  ],
+  'a publish that the hook refuses is counted and listed': [{ onPublish: () => false }, refusesPublish('refused')],
   'a publish about which the app cannot decide is counted and listed': [
     { authorize: () => Promise.reject(new Error('down')) },
     refusesPublish('unavailable'),

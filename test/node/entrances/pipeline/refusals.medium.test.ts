@@ -1,7 +1,8 @@
 /** What a refusal by `onPublish` means for a client's other messages, and for retries. The nodes have no API key. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import type { HalodError } from '../../../../lib/base/errors.js';
+import { HalodError } from '../../../../lib/base/errors.js';
 import { connect } from '../../../../lib/client/index.js';
 import type { CreateNodeOptions } from '../../../../lib/node/create-node.js';
 import type { Node } from '../../../../lib/node/node.js';
@@ -35,8 +36,8 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
       onPublish: async ({ user }, _, n) => {
         seen.push(n);
         await pause(n % 3);
-        if (isBad(n)) throw new Error(`not ${n}`);
-        return `${user} ${n}`;
+        if (isBad(n)) throw new HalodError('refused', `not ${n}`);
+        return { data: `${user} ${n}` };
       },
     });
     const client = clientOf(t, [node], transport);
@@ -58,7 +59,7 @@ test('when the node dies within the hook, retries bring the same ids, and each m
       if (n === 11) dying ??= home.close({ drain: false });
       await dying;
       await pause(1);
-      if (isBad(n)) throw new Error(`not ${n}`);
+      if (isBad(n)) throw new HalodError('refused', `not ${n}`);
     },
   };
   const nodes = await startCluster(t, 3, options);
@@ -77,7 +78,7 @@ test('a retry of a stored message succeeds even if the app refuses it now', asyn
   const saved = new Set<string>();
   const node = await start(t, {
     onPublish: (_who, _channel, _data, { id }) => {
-      if (saved.has(id)) throw new Error('seen before');
+      if (saved.has(id)) throw new HalodError('refused', 'seen before');
       saved.add(id);
     },
   });

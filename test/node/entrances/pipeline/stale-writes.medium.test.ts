@@ -19,7 +19,12 @@ async function start(t: ExecutionContext, optionsWith: (stall: () => void) => Cr
   const stall = (): void => {
     wokeAt ||= performance.now();
   };
-  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann' }), ...optionsWith(stall) });
+  const node = await createNode({
+    port: 0,
+    usersMay: ['read:*', 'publish:*'],
+    authenticate: () => ({ user: 'ann' }),
+    ...optionsWith(stall),
+  });
   t.teardown(() => node.close({ drain: false }));
   node.core.channels.lease.isStale = (readAt) => readAt < wokeAt;
   const stored = async () => (await node.history('room')).messages.map(({ data }) => data);
@@ -32,7 +37,7 @@ for (const hook of ['authenticate', 'onPublish'] as const) {
     const { node, stored } = await start(t, (stall) => ({
       [hook]: async () => {
         stall();
-        return { user: 'ann' };
+        return hook === 'authenticate' ? { user: 'ann' } : undefined;
       },
     }));
     const publish = () => post(node, '/v1/publish', { channel: 'room', data: 1 });

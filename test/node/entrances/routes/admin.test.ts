@@ -28,6 +28,8 @@ test('with an admin port, HTTP calls for operators work only there', async (t) =
   }
 });
 
-test('if other machines can reach the admin port, a node does not start without an API key', async (t) => {
-  await t.throwsAsync(startNode(t, { adminPort: 0, adminHost: '0.0.0.0' }), { message: /other machines.*--api-key/ });
+test('if other machines can reach the admin port, a node does not start without a secret', async (t) => {
+  await t.throwsAsync(startNode(t, { adminPort: 0, adminHost: '0.0.0.0' }), {
+    message: /other machines.*--cluster-secret/,
+  });
 });

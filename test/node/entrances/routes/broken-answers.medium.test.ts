@@ -1,9 +1,11 @@
 /** An answer of the app that cannot be read allows nothing and stores nothing, whatever its status. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
+import { HalodError } from '../../../../lib/base/errors.js';
 import { call, post, startNode } from '../../running.js';
 
 type Answer = readonly [type: string, body: string];
@@ -37,7 +39,10 @@ async function start(t: ExecutionContext, option: 'publishUrl' | 'authUrl', acti
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => server.close().closeAllConnections());
-  const node = await startNode(t, { [option]: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  const node = await startNode(t, {
+    anonymous: true,
+    [option]: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  });
   const app = { node, answer: YES[0]!, warnings: [] as string[] };
   node.on('warning', (text) => app.warnings.push(text));
   return app;
@@ -79,7 +84,7 @@ test('an error that a hook returns counts as thrown, and a schema that answers i
   const schema = { '~standard': { validate: (data: unknown) => data as never } };
   const hooked = await startNode(t, {
     channels: { checked: { schema } },
-    onPublish: (_who: unknown, channel: string) => (channel === 'room' ? new Error('no') : undefined),
+    onPublish: (_who: unknown, channel: string) => (channel === 'room' ? new HalodError('refused', 'no') : undefined),
   } as never);
   for (const [channel, data] of [
     ['room', 1],
@@ -87,6 +92,6 @@ test('an error that a hook returns counts as thrown, and a schema that answers i
     ['checked', { success: false }],
   ])
     t.is((await post(hooked, '/v1/publish', { channel, data })).body.error?.code, 'refused');
-  const guarded = await startNode(t, { authenticate: () => new Error('no') } as never);
+  const guarded = await startNode(t, { authenticate: () => new HalodError('unauthorized') } as never);
   t.is((await call(guarded, '/v1/history/room')).status, 401);
 });

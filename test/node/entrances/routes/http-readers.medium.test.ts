@@ -37,7 +37,7 @@ test('a reader is not redirected if the other node would not know who it is', as
   t.teardown(() => void app.close().closeAllConnections());
   await once(app, 'listening');
   const authUrl = `http://127.0.0.1:${(app.address() as { port: number }).port}`;
-  const statusOf = await streamAwayFromHome(t, { authUrl, apiKey: API_KEY, origins: [PAGE] });
+  const statusOf = await streamAwayFromHome(t, { authUrl, anonymous: true, apiKey: API_KEY, origins: [PAGE] });
   for (const headers of [
     { authorization: `Bearer ${API_KEY}` },
     { authorization: 'Bearer of-the-app' },

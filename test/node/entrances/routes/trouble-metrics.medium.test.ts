@@ -30,7 +30,7 @@ test('a full node counts the clients that it refuses, and warns once', async (t)
 
 for (const [hook, optionsFor, counter] of [
   ['auth-url', (authUrl: string) => ({ authUrl }), 'authFailures'],
-  ['publish-url', (publishUrl: string) => ({ publishUrl, apiKey: [] }), 'publishHookFailures'],
+  ['publish-url', (publishUrl: string) => ({ publishUrl, apiKey: false as const }), 'publishHookFailures'],
   ['events-url', (eventsUrl: string) => ({ eventsUrl, eventsSecret: [SECRET] }), 'webhookFailures'],
   ['token-jwks', (tokenJwks: string) => ({ tokenJwks, tokenAudience: ['a'], tokenIssuer: 'i' }), 'keySetFailures'],
 ] as const) {

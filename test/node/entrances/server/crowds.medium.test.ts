@@ -29,7 +29,12 @@ function abandonAttempts(url: string): void {
 
 async function embed(t: ExecutionContext, options: object = {}, server = createServer()): Promise<Node> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const node = await createNode({ server, ...options });
+  const node = await createNode({
+    server,
+    anonymous: true,
+    usersMay: 'authorize' in options ? [] : ['read:*', 'publish:*'],
+    ...options,
+  });
   t.teardown(() => node.close().finally(() => server.close()));
   return node;
 }

@@ -44,7 +44,7 @@ test('a WebSocket and a request that arrive before the node is ready are answere
   const port = await freePort();
   // with `data`, the node already listens while it stores its new key, which takes a while
   const data = mkdtempSync(join(tmpdir(), 'halod-early-'));
-  const node = new Node(completeOptions({ port, data }), (complete, identity, url, ports) => {
+  const node = new Node(completeOptions({ insecure: true, port, data }), (complete, identity, url, ports) => {
     return new Core(coreOptions(complete, identity, url), ports);
   });
   t.teardown(async () => {

@@ -18,6 +18,7 @@ testWithOpenssl('calls and streams share an HTTP/2 connection with the requests 
   t.teardown(() => void server.close());
   const node = await createNode({
     server: server.listen(0, '127.0.0.1') as unknown as Server,
+    usersMay: ['read:*', 'publish:*'],
     authenticate: ({ headers, socket }) => ({ user: `${headers.cookie}-${socket.remoteAddress}` }),
   });
   t.teardown(() => node.close({ drain: false }));

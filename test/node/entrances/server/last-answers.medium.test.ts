@@ -143,13 +143,13 @@ test("the app's own calls are settled when its node stops at once", async (t) =>
 test('when halod drain ends, a new node can take the port and the directory', async (t) => {
   const data = await mkdtemp(join(tmpdir(), 'halod-drain-'));
   const port = await freePort();
-  const node = await startNode(t, { data, port });
+  const node = await startNode(t, { data, port, insecure: true });
   t.teardown(() => rm(data, { recursive: true, force: true }));
   // this node is slow to stop, long after its port has closed
   node.endDrainAfter(pause(300));
   const answer = await fetch(`${node.url}/v1/drain`, { method: 'POST', headers: { 'halod-wait': '1' } });
   t.deepEqual(await answer.json(), { draining: true, id: node.id });
-  const next = await startNode(t, { data, port });
+  const next = await startNode(t, { data, port, insecure: true });
   t.is(next.id, node.id);
   await next.close();
 });

@@ -33,7 +33,7 @@ async function listen(t: ExecutionContext, server: AppServer, port = 0): Promise
 async function mount(t: ExecutionContext, options: CreateNodeOptions = {}): Promise<{ node: Node; site: string }> {
   const server = createServer(app);
   const site = await listen(t, server);
-  const node = await createNode({ server, insecure: true, ...options });
+  const node = await createNode({ anonymous: true, server, insecure: true, ...options });
   t.teardown(() => node.close({ drain: false }));
   return { node, site };
 }
@@ -51,7 +51,7 @@ test('the node answers below its path, and the app everywhere else', async (t) =
 test('listeners that the app adds later do not see the requests for the node', async (t) => {
   const server = createServer();
   const site = await listen(t, server);
-  const node = await createNode({ server, path: '/deep/er' });
+  const node = await createNode({ anonymous: true, server, path: '/deep/er' });
   t.teardown(() => node.close({ drain: false }));
   const seen: string[] = [];
   server.on('request', (request, response) => {
@@ -74,7 +74,7 @@ test('a WebSocket server of the app keeps its path, and does not refuse the clie
   const server = createServer(app);
   new WebSocketServer({ server, path: '/other' }).on('connection', (ws) => ws.send('other'));
   const site = await listen(t, server);
-  const node = await createNode({ server });
+  const node = await createNode({ anonymous: true, server });
   t.teardown(() => node.close({ drain: false }));
   t.is(await firstMessage(`${site}/other`), 'other');
   t.regex(await firstMessage(`${site}/halod/v1/ws?user=alice`), /"type":"connected"/);
@@ -83,7 +83,7 @@ test('a WebSocket server of the app keeps its path, and does not refuse the clie
 test('a development server still gets the upgrades for its own subprotocol', async (t) => {
   const server = createServer(app);
   const site = await listen(t, server);
-  const node = await createNode({ server });
+  const node = await createNode({ anonymous: true, server });
   t.teardown(() => node.close({ drain: false }));
   const hot = new WebSocketServer({ noServer: true });
   server.on('upgrade', (request, socket, head) => {
@@ -156,7 +156,7 @@ for (const transport of ['websocket', 'sse', 'poll'] satisfies TransportName[]) 
 
 test('a node can be created before its server listens, and starts with it', async (t) => {
   const server = createServer(app);
-  const node = await createNode({ server });
+  const node = await createNode({ anonymous: true, server });
   t.teardown(() => node.close({ drain: false }));
   const subscription = node.subscribe('room', { after: 'start' });
   const message = once(subscription, 'message');
@@ -176,7 +176,7 @@ test('after the node is closed, its path belongs to the app', async (t) => {
 });
 
 test('clients are anonymous readers if the app does not authenticate them', async (t) => {
-  const { node } = await mount(t, { insecure: false });
+  const { node } = await mount(t, { insecure: false, anonymous: ['room'] });
   const client = connect(node.url, { user: 'alice' });
   t.teardown(() => client.close());
   const room = client.subscribe('room', { after: 'start' });
@@ -206,7 +206,7 @@ testWithOpenssl('nodes in https servers form a cluster, and serve clients over w
   const start = async (seeds: string[]): Promise<Node> => {
     const server = createTlsServer({ cert, key }, app);
     await listen(t, server);
-    const node = await createNode({ server, seeds, tlsCa: authority.file });
+    const node = await createNode({ anonymous: true, server, seeds, tlsCa: authority.file });
     t.teardown(() => node.close({ drain: false }));
     return node;
   };

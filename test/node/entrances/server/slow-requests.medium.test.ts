@@ -11,6 +11,7 @@ import type { AppendRequest } from '../../../../lib/core/log/append.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
 import { Authenticator } from '../../../../lib/node/access/auth/authenticator.js';
 import { Authorizer } from '../../../../lib/node/access/auth/authorizer.js';
+import { openChannelsOf } from '../../../../lib/node/access/auth/open-channels.js';
 import { TokenExpiry } from '../../../../lib/node/access/auth/token-expiry.js';
 import { Intake } from '../../../../lib/node/access/limits/intake.js';
 import { Quotas } from '../../../../lib/node/access/limits/quotas.js';
@@ -37,9 +38,12 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
   const listener = new HttpListener(stats, { headersMs: 150, requestMs: 150, checkMs: 20 });
   t.teardown(() => listener.close());
   const publishes: AppendRequest[] = [];
-  const options = completeOptions({});
+  const options = completeOptions({ port: 0 });
   const permissions = new Permissions(new Revocations(Date.now, 0));
-  const authorizer = new Authorizer({}, { warn: () => {}, permissions: () => permissions } as never);
+  const authorizer = new Authorizer({}, openChannelsOf(options, {}), {
+    warn: () => {},
+    permissions: () => permissions,
+  } as never);
   const authenticator = new Authenticator(options, authorizer, {
     stats,
     expiry: new TokenExpiry(() => new Slices(() => {})),

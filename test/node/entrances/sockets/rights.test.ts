@@ -1,8 +1,7 @@
 /** Who may open a socket, how much it may send, and how it loses the right. */
 import test from 'ava';
 import { type CreateNodeOptions, createToken } from '../../../../lib/index.js';
-import { encodePacket } from '../../../../lib/wire/client/socket-stream.js';
-import { call, startCluster, startNode, until } from '../../running.js';
+import { startCluster, startNode, until } from '../../running.js';
 import { openBy, openPlain, settled, startEcho, startService } from './services.js';
 
 const secret = 'a secret for the tokens of these tests';
@@ -108,19 +107,22 @@ test('where tokens decide, a client that the app knows by its cookie still needs
   t.is(await openPlain(t, (await startNode(t, options)).url).refusal(), 403);
 });
 
-test("without tokens or authorize, only the node's own pages and those that --origin names may open a socket", async (t) => {
+test('a login alone opens no socket, and neither do public channels', async (t) => {
   const { sockets } = await startEcho(t);
-  for (const origins of [[], ['*', 'https://named.example']]) {
-    const node = await startNode(t, { sockets, origins });
-    for (const origin of ['https://other.example', 'http://127.0.0.1:1', 'http://localhost:3000', 'null']) {
-      t.is(await openPlain(t, node.url, '', { origin }).refusal(), 403, origin);
-      const body = encodePacket({ at: 0, received: 0, limit: 0 });
-      t.regex(
-        JSON.stringify((await call(node, '/v1/socket/service', { method: 'POST', body, headers: { origin } })).body),
-        /forbidden/,
-      );
-    }
+  for (const options of [
+    { authenticate: () => ({ user: 'ann' }), usersMay: ['read:*', 'publish:*'] },
+    { anonymous: ['*'] },
+  ]) {
+    const node = await startNode(t, { sockets, ...options });
+    node.on('warning', () => undefined);
+    t.is(await openPlain(t, node.url, '').refusal(), 403);
     t.is(node.stats.tunnels, 0);
-    for (const origin of [node.url, ...origins.slice(1)]) await openPlain(t, node.url, '', { origin }).opened();
   }
+});
+
+test('an open node lets no page of another site open a socket', async (t) => {
+  const node = await startNode(t, { sockets: (await startEcho(t)).sockets });
+  for (const origin of ['https://other.example', 'null'])
+    t.is(await openPlain(t, node.url, '', { origin }).refusal(), 403, origin);
+  await openPlain(t, node.url, '', { origin: node.url }).opened();
 });

@@ -101,7 +101,12 @@ test('a plain WebSocket gets the first subprotocol that it offers', async (t) =>
 
 test("a node in an app's server has its sockets below its path", async (t) => {
   const server = createServer().listen(0, '127.0.0.1');
-  const node = await createNode({ server, sockets: (await startEcho(t)).sockets });
+  const node = await createNode({
+    server,
+    anonymous: true,
+    authorize: () => true,
+    sockets: (await startEcho(t)).sockets,
+  });
   t.teardown(() => node.close().then(() => void server.close()));
   for (const way of ['plain', 'websocket', 'poll'] as const)
     t.is(await (await openBy(t, way, node.url).opened()).echo(way), way);

@@ -10,7 +10,7 @@ test('nodes that restart with other --copies and --acks keep their history', asy
   const directory = await mkdtemp(join(tmpdir(), 'halod-settings-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   const ports = [await freePort(), await freePort(), await freePort()];
-  const placeOf = (i: number) => ({ data: join(directory, String(i)), port: ports[i]! });
+  const placeOf = (i: number) => ({ data: join(directory, String(i)), port: ports[i]!, insecure: true });
 
   const first = await startNode(t, { ...placeOf(0), copies: 2, acks: 1 });
   const others = [1, 2].map((i) => startNode(t, { ...placeOf(i), copies: 2, acks: 1, seeds: [first.url] }));

@@ -113,7 +113,11 @@ test('an app that knows nothing of patterns is asked once about each channel, an
 });
 
 test('the cursor of the state does not name a channel that the app refuses', async (t) => {
-  const node = await startWith(t, { authenticate: () => null, authorize: (_, __, name) => name === '*' });
+  const node = await startWith(t, {
+    anonymous: true,
+    authenticate: () => null,
+    authorize: (_, __, name) => name === '*',
+  });
   for (let n = 0; n < 24; n++) await node.publish(`secret:${n}`, 'x'.repeat(60_000), { key: 'k' });
   t.deepEqual((await call(node, '/v1/history?match=*&after=state')).body, { messages: [], position: '', gap: false });
 });
@@ -121,7 +125,7 @@ test('the cursor of the state does not name a channel that the app refuses', asy
 test('`allowAll` spares the app the questions about channels', async (t) => {
   const node = await startWith(
     t,
-    { authenticate: () => null, authorize: (_, __, ___, pattern) => pattern?.allowAll() ?? false },
+    { anonymous: true, authenticate: () => null, authorize: (_, __, ___, pattern) => pattern?.allowAll() ?? false },
     'news',
   );
   t.deepEqual(await channelsOf(t, node, '*'), ['news']);
@@ -135,7 +139,11 @@ test('--auth-url is told that a name is a pattern, and may allow all of it', asy
   });
   await new Promise<void>((resolve) => app.listen(0, '127.0.0.1', resolve));
   t.teardown(() => app.close());
-  const node = await startWith(t, { authUrl: `http://127.0.0.1:${(app.address() as { port: number }).port}` }, 'news');
+  const node = await startWith(
+    t,
+    { anonymous: true, authUrl: `http://127.0.0.1:${(app.address() as { port: number }).port}` },
+    'news',
+  );
   t.deepEqual([await channelsOf(t, node, 'n*'), await channelsOf(t, node, '*')], [['news'], []]);
 });
 

@@ -141,7 +141,7 @@ test.serial('`onPublish` sees a stop and may refuse it, but the schema does not'
     channels: {
       '*': { schema: { '~standard': { validate: () => ({ issues: [{ message: 'only the app writes' }] }) } } },
     },
-    onPublish: (_who, channel, _data, about) => (about.stop && channel === 'answer' ? 'ignored' : new Error('no')),
+    onPublish: (_who, channel, _data, about) => (about.stop && channel === 'answer' ? { data: 'ignored' } : false),
   });
   await Promise.all([open('answer').write(''), open('log').write('')]);
   await t.throwsAsync(stop(login('ann'), 'log'), { code: 'refused' });

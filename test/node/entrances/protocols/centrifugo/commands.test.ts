@@ -356,7 +356,7 @@ test('an expired token gets the error that makes a client fetch a new one, whate
 });
 
 test('a client that asks for them hears of joins and leaves of those who use presence, also over other protocols', async (t) => {
-  const node = await startCentrifugo(t, { tokenSecret: SECRET });
+  const node = await startCentrifugo(t, { usersMay: ['read:*'], tokenSecret: SECRET });
   const ann = await connected(t, node, await sign());
   await ann.ask({ subscribe: { channel: 'room', join_leave: true } });
   const hidden = await connected(t, node, await sign({ sub: 'hidden' }));

@@ -130,7 +130,7 @@ testWithLibraries(
 for (const [library, command] of Object.entries(BACKENDS)) {
   testWithLibraries(`${library} calls each method of the server API`, async (t) => {
     const [apiKey, tokenSecret] = ['the-key-of-the-backend', 'a-secret-that-is-long-enough-for-tokens'];
-    const nodes = await startNodes(t, 3, { centrifugo: true, apiKey, tokenSecret });
+    const nodes = await startNodes(t, 3, { centrifugo: true, apiKey, tokenSecret, usersMay: ['read:*', 'publish:*'] });
     const bob = new Centrifuge(`${nodes[1]!.url.replace('http', 'ws')}/connection/websocket`, {
       websocket: WebSocket,
       token: await createToken({ user: 'bob', secret: tokenSecret }),

@@ -154,7 +154,7 @@ test('clients recover at a first node that has restarted without seeds, whatever
     await other.publish(channel, 2);
   }
   await first.close();
-  const lone = await startNode(t, { ...OPTIONS, port: Number(new URL(first.url).port) });
+  const lone = await startNode(t, { ...OPTIONS, insecure: true, port: Number(new URL(first.url).port) });
 
   const recoveries = requests.map(async (subscribe) => {
     const client = new PlainClient(t, lone.url);

@@ -1,4 +1,4 @@
 import { sharedNode } from 'halod';
 import { authenticate, authorize, onPublish } from './hooks.js';
 
-export const halod = await sharedNode({ env: true, anonymous: false, authenticate, authorize, onPublish });
+export const halod = await sharedNode({ env: true, authenticate, authorize, onPublish });
