@@ -244,7 +244,7 @@ program
   .option('--json', 'print one JSON object')
   .addHelpText(
     'after',
-    '\nWithout --sub and --pub the token allows all channels except those of other users, such as @alice, and of apps, such as #jobs.',
+    '\nWithout --sub and --pub the token allows no shared channel by itself, and its user can read only their own, such as @alice.',
   )
   .action(lazy('runToken', () => import('./token.js')));
 

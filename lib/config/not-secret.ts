@@ -7,6 +7,7 @@ const WRONG_KINDS: readonly (readonly [line: RegExp, kind: string, advice: strin
   // a private key on a single line passes, because no one can guess it
   [/^-{4,5} ?(?:BEGIN|END) [A-Z\d ]+-{4,5}$|-----BEGIN [A-Z ]*(?:PUBLIC KEY|CERTIFICATE)/, 'a PEM file', USE_KEY_SET],
   [/^(?:ssh|ecdsa)-[\w-]+ AAAA|"kty"\s*:\s*"(?:RSA|EC|OKP)"/, 'a public key', USE_KEY_SET],
+  [/^undefined$/, 'what a missing variable turns into', 'set the variable'],
   [/^\$ANSIBLE_VAULT;/, 'an encrypted file', 'decrypt it first'],
   [/^(?:apiVersion: |<\?xml |<!doctype |<html>|version https:\/\/git-lfs)/i, 'a document', 'give the secret alone'],
 ];

@@ -13,11 +13,11 @@ for (const [mode, options] of MODES) {
     const [{ createNode }, { createAdapter }] = await Promise.all(
       ['index.js', 'adapters/socket.io/index.js'].map(load),
     );
-    const oldNode = await createNode({ port: 0 });
+    const oldNode = await createNode({ port: 0, insecure: true });
     t.teardown(() => oldNode.close({ drain: false }));
     const servers = [
       await serve(t, oldNode, { ...options, adapter: createAdapter(oldNode) }),
-      await serve(t, await startNode(t, { seeds: [oldNode.url] }), options),
+      await serve(t, await startNode(t, { insecure: true, seeds: [oldNode.url] }), options),
     ];
     const got: unknown[][] = [[], []];
     const sockets = await Promise.all(servers.map(({ url }, index) => client(t, url, got[index]!)));

@@ -57,3 +57,15 @@ test('a node without a usable home starts alone', async (t) => {
     200,
   );
 });
+
+test('a node with --insecure joins both its like and the nodes of its user, so that a cluster can drop the option', async (t) => {
+  const [home, otherHome] = [await makeDirectory(t), await makeDirectory(t)];
+  const startIn = (HOME: string, ...flags: string[]) =>
+    startWith(t, nodeCommand(['--port', '0', ...flags]), { HOME, USERPROFILE: HOME });
+  const insecure = await startIn(home, '--insecure');
+  const stranger = await startIn(otherHome, '--insecure', '--seed', insecure.url);
+  stranger.kill('SIGTERM');
+  await stranger.exited;
+  const secure = await startIn(home, '--seed', insecure.url);
+  t.is((await call(await startIn(home, '--insecure', '--seed', secure.url), '/readyz')).status, 200);
+});

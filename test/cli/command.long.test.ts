@@ -98,7 +98,7 @@ test('an unknown command is named, and not the options that belong to the one th
     ['--node URL stauts', /did you mean status\?/],
     ['--node URL status', /the command comes before its options/],
     ['history room --node URL', /did you mean subscribe/],
-    ['everything --node URL', /the commands are start, /],
+    ['everything --node URL', /the commands are dev, start, /],
     ['--prot 1', /unknown option '--prot'/],
   ] as const) {
     const { code, stderr } = await run(line.split(' '));
@@ -150,7 +150,7 @@ test('commands accept a token or an API key, and use the first secret of a file 
   t.teardown(() => rm(directory, { recursive: true }));
   const file = join(directory, 'secrets');
   await writeFile(file, `${secrets.join('\n')}\n`);
-  const made = await run(['token', '--user', 'alice', '--token-secret-file', file]);
+  const made = await run(['token', '--user', 'alice', '--pub', 'room', '--token-secret-file', file]);
   const token = made.stdout.trim();
   t.is((await run(['status', '--node', node.url])).code, 1);
   t.is((await run(['status', '--node', node.url, '--token', token])).code, 0);

@@ -46,7 +46,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const satisfies Transpor
     t.teardown(() => reader.close());
     const writer = node!.writable('answer').getWriter();
     await writer.write('half');
-    await writer.abort(new Error('the model stopped'));
+    await writer.abort('the model stopped');
     const seen: unknown[] = [];
     const reading = (async () => {
       for await (const { data } of reader.subscribe('answer', { after: 'start' })) seen.push(data);

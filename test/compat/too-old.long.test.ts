@@ -26,7 +26,7 @@ testWithHistory(`beside a seed of ${TOO_OLD.version}, a node exits and commands 
   const old = await release.createNode({ port: 0 });
   t.teardown(() => old.close({ drain: false }));
   for (const command of [
-    ['--port', '0', '--seed', old.url, '--bootstrap'],
+    ['--insecure', '--port', '0', '--seed', old.url, '--bootstrap'],
     ['status', '--node', old.url],
     ['backup', join(await emptyFolder(t), 'backup'), '--node', old.url],
   ]) {
@@ -37,7 +37,7 @@ testWithHistory(`beside a seed of ${TOO_OLD.version}, a node exits and commands 
 });
 
 testWithHistory(`a node of ${TOO_OLD.version} cannot join, and both nodes give the reason`, async (t) => {
-  const node = await startNode(t);
+  const node = await startNode(t, { insecure: true });
   const warnings: string[] = [];
   node.on('warning', (text) => warnings.push(text));
   const main = join(await buildRelease(TOO_OLD), 'dist/lib/cli/main.js');
@@ -68,6 +68,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     const stated = new Set<string | null>();
     const node = await createNode({
       port: 0,
+      usersMay: ['read:*', 'publish:*'],
       authenticate: ({ url }) => {
         stated.add(new URL(url!, 'http://node').searchParams.get('halod'));
         return { user: 'ann' };

@@ -98,6 +98,7 @@ test('a hook or option of an app that is undefined stops the start, and false me
   }
   for (const name of ['origins', 'tokenAudience', 'tokenIssuer'])
     await t.throwsAsync(createNode({ port: 0, tokenSecret: SECRET, [name]: undefined }), { message: /is empty/ }, name);
+  await t.throwsAsync(createNode({ port: 0, tokenSecret: `${undefined}` }), { message: /missing variable/ });
   await t.throwsAsync(createNode({ port: 0, onPublish: null as never }), { message: /^onPublish: is empty/ });
 });
 

@@ -108,7 +108,7 @@ testWithChromium('the keyboard leads from the channels to a reader, and names an
 testWithChromium('the console asks for the API key, and asks again before it changes anything', async (t) => {
   const tokenSecret = 'a secret of more than thirty-two bytes';
   const node = await startNode(t, { apiKey: 'open sesame', tokenSecret, console: true });
-  const token = await createToken({ user: 'ann', secret: tokenSecret });
+  const token = await createToken({ user: 'ann', secret: tokenSecret, channels: ['*'] });
   const ann = new TestSocket(t, `${node.url}/v1/ws?channel=room&token=${token}`);
   await ann.waitFor('subscribed', 2);
   const { page } = await open(t, `${node.url}/console#/channel?name=room`);

@@ -35,7 +35,7 @@ const CLIENTS: Record<string, Record<string, string>> = {
   'bob by cookie': { cookie: 'bob' },
   'carol by cookie': { cookie: 'carol' },
   'bob by token': {
-    authorization: `Bearer ${await createToken({ user: 'bob', secret: SECRET, channels: ['room:1'] })}`,
+    authorization: `Bearer ${await createToken({ user: 'bob', secret: SECRET, channels: { sub: ['room:1'], pub: ['room:1'] } })}`,
   },
   'carol by token': { authorization: `Bearer ${await createToken({ user: 'carol', secret: SECRET })}` },
 };
@@ -82,8 +82,8 @@ async function allowedAt(urls: readonly string[], path: string): Promise<string[
 
 /** Null if the start is refused because of its options. */
 async function allowedWith(start: Start, urls: readonly string[], path: string): Promise<string[] | null> {
-  const stop = await start().catch((error: Error) => {
-    if (error.name === 'OptionError' || /bad-option/.test(error.message)) return null;
+  const stop = await start().catch((error: Error & { code?: string }) => {
+    if (error.code === 'bad-option') return null;
     throw error;
   });
   return stop && allowedAt(urls, path).finally(stop);
@@ -110,7 +110,7 @@ async function optionsOf(code: string): Promise<Record<string, unknown>> {
   const capture = (options: object): never => {
     throw Object.assign(new Error('captured'), { options });
   };
-  const isMember = (user: string): boolean => user === 'bob';
+  const isMember = (user: string, room: string): boolean => user === 'bob' && room === 'room:1';
   const given = {
     ...Object.fromEntries(
       [
@@ -131,7 +131,7 @@ async function optionsOf(code: string): Promise<Record<string, unknown>> {
     ),
     createNode: capture,
     sharedNode: (options: object) => capture({ server: anything, ...options }),
-    authorize: ({ user }: { user: string }) => isMember(user),
+    authorize: ({ user }: { user: string }, _action: string, room: string) => isMember(user, room),
     onPublish: () => undefined,
     channels: {},
     process: { argv: [], env: new Proxy({}, { get: () => SECRET }) },

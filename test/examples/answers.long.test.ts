@@ -95,7 +95,7 @@ testWithChromium(
 
     const other = await login(browser, instances[1]!, 'bob');
     await ask(other, 'Please fail');
-    await other.getByRole('alert').getByText('the model has failed').waitFor();
+    await other.getByRole('alert').getByText('the stream has failed').waitFor();
     t.is(await other.locator('article').count(), 1);
   },
 );

@@ -56,7 +56,7 @@ async function afterConnections(t: ExecutionContext, open: (url: string, user: s
   await once(service, 'listening');
   t.teardown(() => void service.close());
   const sockets = [`echo=127.0.0.1:${(service.address() as { port: number }).port}`];
-  const node = await startNode(t, { apiKey: 'the api key', userConnections: 2, sockets });
+  const node = await startNode(t, { apiKey: 'the api key', userConnections: 2, sockets, authorize: () => true });
   for (const _ of [1, 2]) await new TestSocket(t, `${node.url}/v1/ws?user=eve`).waitFor('connected');
   return servedLaterBy((user) => open(node.url, user));
 }
@@ -160,7 +160,9 @@ export const ROWS_OF_NODE: readonly StoreRow[] = [
       const tokenSecret = 'a secret of more than thirty-two bytes';
       const node = await startNode(t, { apiKey: 'the api key', tokenSecret });
       const succeeds = async (user: string, path: string, body: object): Promise<boolean> => {
-        const claims = new SignJWT({ sub: user }).setProtectedHeader({ alg: 'HS256' }).setExpirationTime('1h');
+        const claims = new SignJWT({ sub: user, channels: ['room'] })
+          .setProtectedHeader({ alg: 'HS256' })
+          .setExpirationTime('1h');
         const asUser = { authorization: `Bearer ${await claims.sign(Buffer.from(tokenSecret))}` };
         return (await post(node, path, body, user === '' ? AS_APP : asUser)).status === 200;
       };

@@ -1,4 +1,4 @@
-/** By default, nodes open all shared channels to all users. A page therefore asks nothing until it has seen that chats are private. */
+/** A rule such as `authorize: () => true` would open every chat. A page therefore asks nothing until it has seen that chats are private. */
 import type { Client } from '../../client/browser.js';
 import { codeOf } from './format.js';
 

@@ -18,6 +18,8 @@ export interface Grants {
   readonly issuedAt?: number;
   /** The claim `jti`, if the token has one. */
   readonly tokenId?: string;
+  /** The token's own patterns, if the node's options have added others. */
+  readonly ofToken?: Pick<Grants, Action>;
   /** A server with the API key or a limited key. It has no quotas, and may end channels and publish on behalf of users. */
   readonly isApp?: true;
   /** Present if an app decides about each channel that the patterns allow. */

@@ -97,6 +97,7 @@ export class AccessControl {
 
   /** Resolves once the app has answered about the user's channels and about each of these clients. */
   async refresh(user: string, clients: readonly Refreshable[]): Promise<void> {
+    this.#service?.forgetIdentitiesOf(user);
     const refreshed = clients.map((client) => new Promise<void>((done) => client.refresh(done)));
     await Promise.all([this.choices.refresh(user), ...refreshed]);
   }

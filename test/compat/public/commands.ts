@@ -42,7 +42,13 @@ export async function commandLines(): Promise<string[]> {
   const node = start(['start', '--port', '0', '--json']);
   try {
     const ready = await node.line(() => true);
-    return [...printed('start', ready), ...(await jsonLines(JSON.parse(ready).url, folder)), ...(await helpLines())];
+    const dev = printed('dev', await firstLine(start(['dev', '--port', '0', '--json'])));
+    return [
+      ...printed('start', ready),
+      ...dev,
+      ...(await jsonLines(JSON.parse(ready).url, folder)),
+      ...(await helpLines()),
+    ];
   } finally {
     node.kill('SIGKILL');
     await node.ended;

@@ -21,7 +21,7 @@ export function whyNowhere({ issuedAt }: Grants, action: Action): string {
   const problem =
     issuedAt === undefined
       ? 'nothing allows it; add authorize'
-      : 'its token allows no shared channel; list it in the claim channels';
+      : `its token allows no shared channel; list it in the claim channels, as {"${action === 'publish' ? 'pub' : 'sub'}":[…]}`;
   return `${problem}, or allow it for all users with ${USERS_MAY} ${action === 'publish' ? 'publish' : 'read'}:PATTERN (in createNode: usersMay)`;
 }
 
@@ -39,7 +39,7 @@ export function publishForbidden(client: Client, channel: string): HalodError {
 /** Call it only for an action that is refused: if both the grants and the app allow it, it concludes that the user was kicked. */
 export function whyRefused({ user, grants }: Client, action: Action, channel: string): string {
   if (isOfSource(channel)) return 'only the nodes use it';
-  const patterns = grants[action];
+  const patterns = (grants.ofToken ?? grants)[action];
   const hasToken = grants.issuedAt !== undefined;
   const isOfOtherUser = channel.startsWith('@') && channel !== `@${user}`;
   const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);

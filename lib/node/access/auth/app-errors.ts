@@ -14,7 +14,10 @@ export function errorOfHook(
   refusal: ErrorCode,
   warn: (text: string) => void,
 ): HalodError {
-  if (thrown instanceof HalodError) return thrown;
+  if (thrown instanceof HalodError) {
+    if (thrown.toBody().subcode === 'app-timeout') warn(`${hook} failed, so the client tries again: ${thrown.message}`);
+    return thrown;
+  }
   if ((thrown as { retry?: unknown } | null | undefined)?.retry === false)
     return new HalodError(refusal, REFUSED_BY_APP);
   warn(`${hook} failed, so the client tries again: ${textOfThrown(thrown)}; to refuse instead, throw a HalodError`);

@@ -157,7 +157,9 @@ export class Authenticator {
     };
     const admit = (client: Principal): Access => {
       const isVisitor = client.user === '' && !client.grants.isApp;
-      if (isVisitor && this.#needsLogin && !credentials.needsKey) throw this.#noLogin(credentials);
+      // a client whose token the app does not know must get a new one, instead of going on without its user
+      const hasTriedLogin = this.#authorizer.authenticates && credentials.token + credentials.bearer !== '';
+      if (isVisitor && (this.#needsLogin || hasTriedLogin) && !credentials.needsKey) throw this.#noLogin(credentials);
       // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
       return this.#checkNotRevoked({ firstConnectedAt, ...client });
     };
@@ -199,10 +201,11 @@ export class Authenticator {
     return refuse(new HalodError('forbidden', 'the token is for another channel, user or client'));
   }
 
-  #noLogin({ bearer }: Credentials): HalodError {
+  #noLogin({ bearer, token }: Credentials): HalodError {
     this.#ports.stats.refusedTokens++;
     if (bearer !== '' && !looksLikeJwt(bearer))
       return new HalodError('unauthorized', `${NO_LOGIN}; if an API key was sent, it is wrong`);
+    if (token + bearer !== '') return new HalodError('unauthorized', `${NO_LOGIN}, and the token identifies no user`);
     const needed = this.#keys.isEmpty ? NO_LOGIN : 'a login or the API key is required';
     const message = this.#namesVisitorRule ? `${needed}; ${HOW_TO_ADMIT}` : needed;
     if (this.#namesVisitorRule && !this.#hasWarnedOfVisitor) {

@@ -195,7 +195,7 @@ function withOpenChannels(client: Principal, { toUsers }: OpenChannels): Princip
   const { grants } = client;
   const both = (action: Action): Grants[Action] =>
     grants[action] === 'all' ? 'all' : [...grants[action], ...toUsers[action]];
-  return { ...client, grants: { ...grants, subscribe: both('subscribe'), publish: both('publish') } };
+  return { ...client, grants: { ...grants, subscribe: both('subscribe'), publish: both('publish'), ofToken: grants } };
 }
 
 /** An object with `user`, or for an anonymous client one with at most `info`. */

@@ -17,7 +17,7 @@ export interface NewToken {
   readonly secret: string;
   /** How long the token is valid: seconds, or a text such as `10m`. The default is one hour. */
   readonly expires?: number | string;
-  /** Patterns of the channels for reading (`sub`) and for publishing (`pub`), or one list for both. The default is `*`. */
+  /** Patterns of the channels for reading (`sub`) and for publishing (`pub`), or one list for both. The default is none. */
   readonly channels?: readonly string[] | { readonly sub?: readonly string[]; readonly pub?: readonly string[] };
   /** Names of the sockets that the user may open. The default is none. */
   readonly sockets?: readonly string[];

@@ -131,10 +131,9 @@ export class PublishHook {
       return changed === undefined ? validated : changed;
     };
     const decision = findReplacement().catch((error: unknown) => this.#throwForAppError(error));
-    const replacement = await withTimeout(decision).catch((error: HalodError) => {
-      throw error.code === 'refused'
-        ? error
-        : withSubcode(error.toBody().subcode, new NoAnswer(error.code, error.message));
+    const replacement = await withTimeout(decision).catch((thrown: unknown) => {
+      const error = errorOfHook('onPublish', thrown, 'refused', this.#ports.warn);
+      throw error.retry ? withSubcode(error.toBody().subcode, new NoAnswer(error.code, error.message)) : error;
     });
     return replacement === undefined ? item : { ...item, data: this.#encode(replacement, changedBy) };
   }

@@ -243,30 +243,36 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     const ask = async (): Promise<void> => {
       const session = this.session!;
       const decisions = decisionsOf(session);
-      if (decisions === undefined) return;
-      if (decisions.isOutdated) decisions.onRefresh();
-      await this.#applyAnswers(session, decisions.refresh(inTurn), inTurn);
+      if (decisions === undefined && this.#chosen === null) return;
+      if (decisions?.isOutdated) decisions.onRefresh();
+      // the app may keep a role in `info`
+      await Promise.all([
+        this.#recheckLogin(session, inTurn),
+        decisions && this.#applyAnswers(session, decisions.refresh(inTurn), inTurn),
+      ]);
     };
     void rechecks.untilAnswered(this, () => this.isGone(), ask).then(done);
   }
 
   async recheck(inTurn: InTurn): Promise<void> {
     const session = this.session!;
-    const [login, decisions, chosen] = [loginOf(session), decisionsOf(session), this.#chosen];
-    const aboutLogin = async (): Promise<void> => {
-      const identity = login && (await inTurn(() => login.recheck()));
-      if (this.isGone() || closeIfRevoked(session, this.context.core.permissions, this.context.now())) return;
-      // the app's other hooks and presence get the new `info` when the client reconnects
-      if (identity && identity.info !== session.info) this.end(CLOSE.draining, "the user's info has changed");
-    };
+    const [decisions, chosen] = [decisionsOf(session), this.#chosen];
     // `subscriptions` comes before `authorize`, so that a channel that it has added is not ended first
     const steps = [
-      aboutLogin,
+      () => this.#recheckLogin(session, inTurn),
       async () => chosen && inTurn(() => chosen.choice.ask(chosen.since)),
       async () => decisions && this.#applyAnswers(session, decisions.recheck(inTurn), inTurn),
     ];
     // a failure was logged where the app was called, and the next round asks again
     for (const step of steps) if (!this.isGone()) await step().catch(() => undefined);
+  }
+
+  async #recheckLogin(session: Session, inTurn: InTurn): Promise<void> {
+    const login = loginOf(session);
+    const identity = login && (await inTurn(() => login.recheck()));
+    if (this.isGone() || closeIfRevoked(session, this.context.core.permissions, this.context.now())) return;
+    // the app's other hooks and presence get the new `info` when the client reconnects
+    if (identity && identity.info !== session.info) this.end(CLOSE.draining, "the user's info has changed");
   }
 
   /** Ends the subscriptions that `authorize` has denied, even if it fails to decide about others. */

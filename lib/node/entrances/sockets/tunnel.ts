@@ -114,19 +114,27 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog, 
     const decisions = decisionsOf(this.rights.access);
     decisions?.onRefresh();
     const ask = async (): Promise<void> => {
-      await decisions?.refresh(rechecks.turnsOf(this, { isUrgent: true }));
+      const inTurn = rechecks.turnsOf(this, { isUrgent: true });
+      await this.#recheckLogin(inTurn);
+      await decisions?.refresh(inTurn);
       this.#closeIfForbidden();
     };
     void rechecks.untilAnswered(this, () => this.isGone(), ask).then(done);
   }
 
   async recheck(inTurn: InTurn): Promise<void> {
-    const [login, decisions] = [loginOf(this.rights.access), decisionsOf(this.rights.access)];
-    const identity = login && (await inTurn(() => login.recheck()).catch(() => undefined));
-    // a socket cannot reconnect, so its `info` is replaced
-    if (identity) decisions?.setIdentity(identity.who);
-    await decisions?.recheck(inTurn).catch(() => undefined);
+    await this.#recheckLogin(inTurn).catch(() => undefined);
+    await decisionsOf(this.rights.access)
+      ?.recheck(inTurn)
+      .catch(() => undefined);
     this.#closeIfForbidden();
+  }
+
+  /** A socket cannot reconnect, so its `info` is replaced. */
+  async #recheckLogin(inTurn: InTurn): Promise<void> {
+    const login = loginOf(this.rights.access);
+    const identity = login && (await inTurn(() => login.recheck()));
+    if (identity) decisionsOf(this.rights.access)?.setIdentity(identity.who);
   }
 
   onTokenExpiry(isWarning: boolean): void {

@@ -22,7 +22,7 @@ type Visitor = keyof typeof HOSTS;
 
 const authenticate: Authenticate = async ({ headers }) => {
   const [visitor] = Object.entries(HOSTS).find(([, host]) => headers.host!.startsWith(host)) ?? [];
-  if (visitor === 'banned') throw new Error('banned');
+  if (visitor === 'banned') throw Object.assign(new Error('banned'), { retry: false });
   return visitor === 'anonymous' || visitor === undefined ? null : { user: visitor, info: { name: visitor } };
 };
 
@@ -36,7 +36,8 @@ async function start(t: ExecutionContext, options: CreateNodeOptions = {}): Prom
   server.listen(0, '0.0.0.0');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
-  const node = await createNode({ server, authenticate, apiKey: KEY, ...options });
+  const usersMay = options.authorize ? [] : ['publish:*'];
+  const node = await createNode({ server, authenticate, anonymous: true, usersMay, apiKey: KEY, ...options });
   t.teardown(async () => {
     await node.close({ drain: false });
     server.close().closeAllConnections();
@@ -314,12 +315,12 @@ test('a refresh also affects a client that is still connecting', async (t) => {
   t.is(stream.response.status, 403);
 });
 
-test('a client is refused if an async middleware fails', async (t) => {
+test('a client is told to try again if an async middleware fails', async (t) => {
   const use = async () => {
     throw new Error('a cookie that cannot be read');
   };
   const { node } = await start(t, { use });
-  t.is((await call(node, '/v1/user')).status, 401);
+  t.is((await call(node, '/v1/user')).status, 503);
 });
 
 test('an app that returns a name instead of `{ user }`, or passes itself as the server, gets an error that explains the mistake', async (t) => {

@@ -1,7 +1,8 @@
 /** A client may do only what its token, the app or an option names, over every protocol. */
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../../../bench/harness/servers.js';
-import { type CreateNodeOptions, createToken } from '../../../../lib/index.js';
+import { connect } from '../../../../lib/client/index.js';
+import { type CreateNodeOptions, createToken, type HalodError } from '../../../../lib/index.js';
 import { PROTOCOLS } from '../../entrances/pipeline/visitors.js';
 import { call, post, startNode, until } from '../../running.js';
 
@@ -87,6 +88,49 @@ test('a refusal names the option that would allow it, in the log too', async (t)
   await until(() => node.warnings.length === 3, 'the warnings');
   t.regex(node.warnings.join('\n'), /`anonymous`\n.*`usersMay` read:PATTERN\n.*`usersMay` publish:PATTERN$/);
 });
+
+test('with an open channel, the refusal of a token names only what the token allows', async (t) => {
+  const node = await start(t, { tokenSecret: secret, anonymous: ['news'] });
+  t.regex(
+    (await call(node, `/v1/history/other?token=${unlisted}`)).body.error.message,
+    /allows no shared channel; list it/,
+  );
+  t.regex((await call(node, `/v1/history/other?token=${listed}`)).body.error.message, /allows only "room"$/);
+});
+
+for (const transport of ['websocket', 'sse', 'poll'] as const) {
+  test(`over ${transport}, a client with an expired token gets a new one, and does not become a visitor`, async (t) => {
+    const node = await start(t, { authenticate, anonymous: ['news'] });
+    const tokens = ['expired', 'alice'];
+    const client = connect(node.url, { transports: [transport], getToken: () => tokens.shift() ?? 'alice' });
+    t.teardown(() => client.close());
+    await client.ready();
+    t.is(client.user, 'alice');
+  });
+
+  test(`over ${transport}, a refresh applies a role that is part of info`, async (t) => {
+    let role = 'admin';
+    const node = await start(t, {
+      authenticate: () => ({ user: 'alice', info: { role } }),
+      authorize: ({ info }) => (info as { role: string }).role === 'admin',
+    });
+    const client = connect(node.url, { transports: [transport] }).on('error', () => undefined);
+    t.teardown(() => client.close());
+    const seen: unknown[] = [];
+    client
+      .subscribe('staff', { after: 'start' })
+      .on('message', ({ data }) => seen.push(data))
+      .on('error', (error) => seen.push((error as HalodError).code));
+    await client.publish('staff', 'before');
+    await until(() => seen.length === 1);
+    role = 'guest';
+    t.like(await node.refresh('alice'), { missing: 0 });
+    await node.publish('staff', 'after');
+    await until(() => seen.length === 2);
+    t.deepEqual(seen, ['before', 'forbidden']);
+    await t.throwsAsync(client.publish('staff', 'again'), { code: 'forbidden' });
+  });
+}
 
 test('private channels cannot be opened by an option', async (t) => {
   for (const options of [

@@ -185,3 +185,19 @@ test('the hook does not see the message that follows one which it could not chec
   t.deepEqual(seen, [1, 1, 2]);
   t.deepEqual(await stored(node, 'room'), [1, 2]);
 });
+
+for (const hook of ['authenticate', 'authorize', 'onPublish'])
+  test(`the log says that ${hook} does not answer`, async (t) => {
+    const node = await startApp(t, {
+      usersMay: hook === 'authorize' ? [] : ['publish:*'],
+      [hook]: () => new Promise(() => undefined),
+    });
+    const warnings: string[] = [];
+    node.on('warning', (text) => warnings.push(text));
+    await fetch(`${node.url}/v1/publish`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: '{"channel":"room","data":1}',
+    });
+    t.regex(warnings.join(), new RegExp(`${hook}.* failed, .*did not answer`));
+  });

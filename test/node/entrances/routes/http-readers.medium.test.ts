@@ -33,7 +33,10 @@ test('a plain EventSource is served where it asks, and readers that can come bac
 });
 
 test('a reader is not redirected if the other node would not know who it is', async (t) => {
-  const app = createServer((_request, response) => void response.end('{"allow":true}')).listen(0, '127.0.0.1');
+  const app = createServer(
+    ({ headers }, response) =>
+      void response.end(JSON.stringify({ user: headers.authorization === 'Bearer of-the-app' ? 'ann' : undefined })),
+  ).listen(0, '127.0.0.1');
   t.teardown(() => void app.close().closeAllConnections());
   await once(app, 'listening');
   const authUrl = `http://127.0.0.1:${(app.address() as { port: number }).port}`;

@@ -10,7 +10,12 @@ if (cluster.isPrimary) {
 } else {
   // imported here, so that the workers need not wait for the primary to load it
   const { createNode } = await import('../../../../lib/index.js');
-  const node = await createNode({ server: createServer().listen(Number(port), '127.0.0.1'), sockets });
+  const node = await createNode({
+    anonymous: true,
+    authorize: () => true,
+    server: createServer().listen(Number(port), '127.0.0.1'),
+    sockets,
+  });
   const timer = setInterval(() => {
     if (node.core.cluster().nodes.filter(({ state }) => state === 'alive').length < WORKERS) return;
     clearInterval(timer);

@@ -10,7 +10,7 @@ const [OLD, NEW] = ['the old secret, of enough bytes', 'the new secret, of enoug
 const optionsWith = (...secrets: string[]) => ({ clusterSecret: secrets, apiKey: secrets, tokenSecret: secrets });
 
 function sign(secret: string): Promise<string> {
-  return new SignJWT({ sub: 'alice' })
+  return new SignJWT({ sub: 'alice', channels: ['room'] })
     .setProtectedHeader({ alg: 'HS256' })
     .setExpirationTime('1h')
     .sign(new TextEncoder().encode(secret));

@@ -10,7 +10,7 @@ test('both nodes warn with the URLs, and a reader that gets nothing receives an 
   const seed = await startNode(t);
   const start = async () => {
     const [port, advertise] = [await freePort(), `http://127.0.0.1:${await freePort()}`];
-    const started = startWithoutWaiting(t, { port, advertise, seeds: [seed.url], relay: true });
+    const started = startWithoutWaiting(t, { port, advertise, seeds: [seed.url], relay: true, anonymous: true });
     await whenServing(started.node);
     return { ...started, address: `http://127.0.0.1:${port}` };
   };

@@ -63,7 +63,7 @@ for (const kind of ['node', 'publisher'] as const) {
     const { open, login } = await setUp(t, kind);
     const [aborted, invalid] = [open('aborted'), open('invalid')];
     await aborted.write('a');
-    await aborted.abort(new Error('no credit'));
+    await aborted.abort('no credit');
     await Promise.allSettled([invalid.write('a'), invalid.write(1n), invalid.write('b')]);
     t.is(await read(login('bob'), 'aborted'), 'a! no credit');
     t.regex(await read(login('bob'), 'invalid'), /^a! .*BigInt/i);
