@@ -17,7 +17,13 @@ const { host, port, options }: InstanceSetup = JSON.parse(process.argv[2]!);
 const channels = { 'room:*': { schema: z.object({ text: z.string() }) } };
 const app = express().use(express.json());
 const server = app.listen(port, host);
-const halod = await createNode({ server, channels, anonymous: ['room:*'], ...options, handleSignals: true });
+const halod = await createNode({
+  server,
+  channels,
+  anonymous: ['room:*', 'answer:*'],
+  ...options,
+  handleSignals: true,
+});
 
 app.post('/publish', async ({ body: { channel, data, key } }, res) => {
   await halod.publish(channel, data, { key }).then(

@@ -1,6 +1,5 @@
 /** The server's side of a chat: announces an answer, runs the model, and decides whether the answer is complete. */
 import { generateId, type UIMessage, type UIMessageChunk } from 'ai';
-import { HalodError } from '../../base/errors.js';
 import type { Publisher } from '../../client/browser.js';
 import type { Node } from '../../index.js';
 import { AnswerWriter } from './answer-writer.js';
@@ -51,7 +50,7 @@ export async function answerChat(
     (index) => halod.writable(segmentChannel(user, answer, index)).getWriter(),
     (error) => {
       wasStopped ||= codeOf(error) === 'ended';
-      queue.fail(wasStopped ? new HalodError('aborted', STOPPED) : error);
+      queue.fail(wasStopped ? new Error(STOPPED) : error);
       model.abort();
     },
   );
@@ -62,12 +61,12 @@ export async function answerChat(
     await writer.open();
     const started = { type: 'started', answer, request: id, message: message.id, parts: message.parts.length } as const;
     if (!(await claim(halod, turnChannel(user, turn))))
-      return await writer.abort(new HalodError('aborted', 'another request was first'));
+      return await writer.abort(new Error('another request was first'));
     await publish({ ...started, parent, promptSegments: writer.promptSegments }, { id: turn });
     written = writer.writeAll(queue);
     chunks = (await generate(model.signal)).getReader();
   } catch (error) {
-    const failure = new HalodError('aborted', 'the answer could not be started');
+    const failure = new Error('the answer could not be started');
     queue.fail(failure);
     await (written ?? writer.abort(failure));
     if (wasStopped) return;
@@ -82,7 +81,7 @@ export async function answerChat(
     // without this event, a reloaded page merely replays an answer that it already has
     await publish({ type: 'settled', answer }).catch(() => undefined);
     if (isComplete) queue.push({ type: 'halod-end' });
-    else queue.fail(new HalodError('aborted', 'the answer was cut off'));
+    else queue.fail(new Error('the answer was cut off'));
     await written;
   };
   const ended = finish();

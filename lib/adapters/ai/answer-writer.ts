@@ -75,7 +75,7 @@ class SegmentWriter {
       // stores nothing, but waits for the first heartbeat
       await this.#segment.write(undefined);
     } catch (error) {
-      await previous?.abort(error);
+      await previous?.abort((error as Error).message);
       throw error;
     }
     await previous?.close();
@@ -92,7 +92,8 @@ class SegmentWriter {
 
   async abort(error: Error): Promise<void> {
     // if this fails, the nodes end the segment when they miss its heartbeats
-    await this.#segment?.abort(error).catch(() => undefined);
+    // the error is halod's own, so readers may see its text
+    await this.#segment?.abort(error.message).catch(() => undefined);
   }
 
   async #write(text: string): Promise<void> {

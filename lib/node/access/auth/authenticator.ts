@@ -158,7 +158,7 @@ export class Authenticator {
     const admit = (client: Principal): Access => {
       const isVisitor = client.user === '' && !client.grants.isApp;
       // a client whose token the app does not know must get a new one, instead of going on without its user
-      const hasTriedLogin = this.#authorizer.authenticates && credentials.token + credentials.bearer !== '';
+      const hasTriedLogin = !this.isOpen && credentials.token + credentials.bearer !== '';
       if (isVisitor && (this.#needsLogin || hasTriedLogin) && !credentials.needsKey) throw this.#noLogin(credentials);
       // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
       return this.#checkNotRevoked({ firstConnectedAt, ...client });
@@ -203,7 +203,7 @@ export class Authenticator {
 
   #noLogin({ bearer, token }: Credentials): HalodError {
     this.#ports.stats.refusedTokens++;
-    if (bearer !== '' && !looksLikeJwt(bearer))
+    if (bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer))
       return new HalodError('unauthorized', `${NO_LOGIN}; if an API key was sent, it is wrong`);
     if (token + bearer !== '') return new HalodError('unauthorized', `${NO_LOGIN}, and the token identifies no user`);
     const needed = this.#keys.isEmpty ? NO_LOGIN : 'a login or the API key is required';

@@ -76,8 +76,10 @@ test('the app is asked only once about repeated requests of a client, and again 
   );
   await node.refresh('alice');
   await publish();
-  t.is(asked.at(-1)!.action, 'publish');
-  t.is(asked.length, 3);
+  t.deepEqual(
+    asked.slice(2).map(({ action }) => action),
+    ['connect', 'publish'],
+  );
 });
 
 test('a client that the app refuses gets 401, and any client gets 503 while the app fails', async (t) => {

@@ -84,7 +84,9 @@ for (const transport of TRANSPORTS) {
     await node.publish('room', 'after');
 
     await until(() => laptop.client.state.state === 'closed' && phone.received.includes('after'), 'both pages');
-    t.like(laptop.client.state, { error: { code: 'unauthorized', message: 'the session has ended' } });
+    t.like(laptop.client.state, {
+      error: { code: 'unauthorized', message: 'a login is required, and the token identifies no user' },
+    });
     t.deepEqual([laptop.received, phone.states], [['before'], []]);
   });
 
