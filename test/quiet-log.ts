@@ -48,6 +48,12 @@ export class QuietLog {
   readonly #createdAt = performance.now();
   readonly #unexpected: string[] = [];
   readonly #excused: string[] = [];
+  readonly #provoked: RegExp | undefined;
+
+  /** `provoked`: a warning that the test causes on purpose. */
+  constructor(provoked?: RegExp) {
+    this.#provoked = provoked;
+  }
 
   watch(...streams: Readable[]): void {
     for (const stream of streams) createInterface(stream).on('line', (line) => this.add(line));
@@ -55,7 +61,7 @@ export class QuietLog {
 
   add(line: string, ageMs = performance.now() - this.#createdAt): void {
     const text = WARNING.exec(line)?.[1];
-    if (text === undefined) return;
+    if (text === undefined || this.#provoked?.test(text)) return;
     const excuses = [...AFTER_SHORT_STARVATION, ...(ageMs >= TIMEOUTS.lastingMs ? AFTER_LONG_STARVATION : [])];
     (excuses.some((excuse) => excuse.test(text)) ? this.#excused : this.#unexpected).push(text);
   }

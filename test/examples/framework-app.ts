@@ -61,7 +61,7 @@ export class FrameworkApp {
   start(line: string, variables: Record<string, string> = {}): AppCommand {
     const PATH = [join(this.folder, 'node_modules/.bin'), dirname(NODE), environment['PATH']].join(delimiter);
     const env = { ...environment, ...VARIABLES, PATH, ...variables };
-    const log = new QuietLog();
+    const log = new QuietLog(/^refused a visitor/);
     this.#logs.push(log);
     const child = spawn('sh', ['-c', `exec ${line}`], { cwd: this.folder, env, detached: true });
     const command = {

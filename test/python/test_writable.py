@@ -28,7 +28,8 @@ def test_an_exception_or_a_refused_chunk_fails_the_stream(client):
     with pytest.raises(OSError, match="no model"), client.writable("a") as answer:
         answer.write("Hello")
         raise OSError("no model")
-    assert [(m["data"], m.get("end")) for m in client.history("a")] == [("Hello", None), ("no model", "error")]
+    stored = [(m["data"], m.get("end")) for m in client.history("a")]
+    assert stored == [("Hello", None), ("the stream has failed", "error")]
     with pytest.raises(HalodError, match="too-large"), client.writable("b") as answer:
         answer.write(["x" * 70_000])
     assert [m.get("end") for m in client.history("b")] == ["error"]
