@@ -185,16 +185,12 @@ testWithHelm('an upgrade may change the retention, but not reset it by leaving i
   t.regex(await render(...cluster, '--set-json', 'options={"history":1000,"channels":{}}'), /--channels=\{\}/);
 });
 
-testWithHelm('an upgrade neither locks clients out by itself, nor lets them in by leaving an option out', async (t) => {
-  const flags = /--no-anonymous|--token-require-channels/;
-  t.notRegex(await render(...(await installed(t, 3, []))), flags);
+testWithHelm('the chart opens only the channels that its values name', async (t) => {
   const cluster = await installed(t, 3, ['--no-anonymous', '--token-require-channels']);
-  const upgrade = (options: object): Promise<string> =>
-    render(...cluster, '--set-json', `options=${JSON.stringify(options)}`);
-  await t.throwsAsync(upgrade({ anonymous: false }), { message: /would reset options.token-require-channels,/ });
-  await t.throwsAsync(upgrade({ 'token-require-channels': true }), { message: /would reset options.anonymous,/ });
-  t.regex(await upgrade({ anonymous: false, 'token-require-channels': false }), /--no-anonymous/);
-  t.notRegex(await upgrade({ anonymous: true, 'token-require-channels': false }), flags);
+  t.notRegex(await render(...cluster), /--anonymous|--users-may|--insecure/);
+  const options = JSON.stringify({ anonymous: ['news:*'], 'users-may': ['read:room:*'] });
+  const opened = await render(...cluster, '--set-json', `options=${options}`);
+  t.regex(opened, /--anonymous=news:\*.*--users-may=read:room:\*/s);
 });
 
 testWithHelm('a running cluster keeps its name and its number of slots', async (t) => {
