@@ -61,8 +61,9 @@ Each option can also be set as HALOD_NAME in the environment (HALOD_PORT, HALOD_
 file given with --config. A flag wins over the environment, and the environment over the file. HALOD_LOG=* writes a log
 to stderr.
 
-With --data a node keeps its history across restarts, even if all nodes were killed together. If it can no longer write
-history, for example because the disk is full, it stops at once and exits with 1.
+halod start keeps its history on disk, so that it survives even if all nodes are killed together. halod dev, and a node
+on port 0, do so only with --data. If a node can no longer write history, for example because the disk is full, it stops
+at once and exits with 1.
 
 SIGTERM or SIGINT hands over slots and moves clients, then exits with 0; a second signal exits at once.
 SIGHUP reads secrets and certificates again, from their files and the config file.`;
@@ -74,7 +75,7 @@ program
 program
   .command('start')
   .summary('start a node for real use')
-  .description('start a node for real use, which needs credentials');
+  .description('start a node for real use, which needs credentials and stores on disk');
 for (const command of program.commands) addNodeOptions(command, command.name() as Launcher);
 
 program
@@ -201,7 +202,7 @@ program
   .command('restore')
   .description('restore a backup into the directory of a stopped node, which sends it to the others when it starts')
   .argument('<FILE>', 'a file written by halod backup')
-  .requiredOption('--data <DIR>', 'the --data of the node')
+  .requiredOption('--data <DIR>', 'the --data of the node, which is .halod/PORT by default')
   .option('--json', 'print one JSON object')
   .action(lazy('runRestore', () => import('./backup/restore.js')));
 
@@ -349,6 +350,7 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
   if (spec.kind.type === 'list' || spec.kind.type === 'secrets')
     command.option(`--${spec.name} <${spec.placeholder}>`, help, collect);
   else command.option(`--${spec.name} <${spec.placeholder}>`, help);
+  if (spec.negativeHelp !== undefined) command.option(`--no-${spec.name}`, spec.negativeHelp);
   const fileHelp = 'the same from a file, with one secret per line; SIGHUP reads it again';
   if (spec.kind.type === 'secrets') command.option(`--${spec.name}-file <FILE>`, fileHelp);
 }

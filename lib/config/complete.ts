@@ -5,6 +5,7 @@
 import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
 import { readChannelPatterns } from './channel-rules.js';
+import { defaultDirectory, isDataChosen } from './data.js';
 import type { OptionSpec } from './kinds.js';
 import { isProtection } from './lost-settings.js';
 import { defaultBudgets, machineMemory } from './machine-memory.js';
@@ -50,6 +51,8 @@ export function completeOptions(
   // a channel keeps as many of the largest messages as it does by default
   if (given.historyBytes === undefined)
     complete['historyBytes'] = (DEFAULTS.historyBytes / DEFAULTS.messageSize) * (complete['messageSize'] as number);
+  if (!isDataChosen(given.data)) complete['data'] = defaultDirectory(launcher, complete['port'] as number);
+  complete['data'] ||= '';
   const budgets = defaultBudgets(machineMemory());
   for (const key of ['historyMemory', 'clientMemory'] as const)
     if (given[key] === undefined) complete[key] = budgets[key];
@@ -76,7 +79,7 @@ function checkCombinations(options: NodeOptions): void {
   if (options.cluster === '') throw optionError('cluster', 'the name must not be empty');
   if (options.host === '') throw optionError('host', 'the address must not be empty');
   if (options.fsync === 'always' && options.data === '')
-    throw optionError('fsync', 'always needs --data, because without it nothing is written to disk');
+    throw optionError('fsync', 'always needs a directory in --data, because without one nothing is written to disk');
   for (const seed of options.seeds) checkSeed(seed);
   for (const origin of options.origins) checkOrigin(origin);
   checkNetworks(options.trustProxy);

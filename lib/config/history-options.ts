@@ -1,6 +1,6 @@
 /** Options for how much history is kept, and where. */
 import { LIMITS } from '../base/limits.js';
-import { duration, integer, KiB, MiB, option, SECOND, text, YEAR } from './kinds.js';
+import { duration, integer, KiB, MiB, option, SECOND, YEAR } from './kinds.js';
 
 export const HISTORY_OPTIONS = [
   option('history', {
@@ -41,9 +41,10 @@ export const HISTORY_OPTIONS = [
   }),
   option('data', {
     placeholder: 'DIR',
-    kind: text(4 * KiB),
+    kind: { type: 'text', bytesMax: 4 * KiB, orNone: true },
     default: '',
-    help: "directory for the node's history and identity; without it, history is in memory only",
+    help: "directory for the node's history and identity, or false for memory only; halod start uses .halod/PORT, except on port 0",
+    negativeHelp: 'keep everything in memory, so that it is lost when the last node stops',
   }),
   option('fsync', {
     placeholder: 'WHEN',

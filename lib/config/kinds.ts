@@ -1,7 +1,8 @@
 /** How the tables of options describe an option and its values. */
 
 export type OptionKind =
-  | { readonly type: 'text'; readonly bytesMax: number }
+  /** With `orNone`, also `false`. */
+  | { readonly type: 'text'; readonly bytesMax: number; readonly orNone?: true }
   | { readonly type: 'list'; readonly itemsMax: number }
   /**
    * Strings that are never printed and, unlike those of a `list`, may contain commas. Each such option has a second form
@@ -34,7 +35,7 @@ export interface OptionSpec<K extends string = string, V = unknown> {
   /** Nodes with different values refuse each other. */
   readonly clusterWide?: boolean;
   readonly help: string;
-  /** For a `flag-or-list`: the help of `--no-NAME`. */
+  /** For a `flag-or-list`, or a text that may be `false`: the help of `--no-NAME`. */
   readonly negativeHelp?: string;
 }
 

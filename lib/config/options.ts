@@ -116,11 +116,15 @@ export interface NodeOptions {
   readonly sources: readonly SourceOptions[];
   /** This node's share of the channels, relative to other nodes. */
   readonly weight: number;
-  /** The location of this node, such as a data centre. Messages are stored in two zones where possible. */
+  /**
+   * The location of this node, such as a data centre. Messages are stored in two zones where possible. The default is
+   * the host in the node's address, so that copies go to different machines.
+   */
   readonly zone: string;
   /**
-   * Labels the nodes that are started and replaced together, for example with a commit's hash. Once the new nodes are ready,
-   * the old ones may all be killed. On Railway, Fly.io, Render and Heroku, the default comes from the host.
+   * Labels the nodes that are started and replaced together, for example with a commit's hash. Without a label, nodes
+   * that join without data keep a copy of everything for ten minutes. Set one if old and new nodes run side by side for
+   * longer, as in a blue/green deploy.
    */
   readonly deployment: string;
   /**
@@ -161,7 +165,11 @@ export interface NodeOptions {
   readonly tokenLifetimeMs: number;
   /** Whether to refuse tokens that lack the claim `channels`. */
   readonly tokenRequireChannels: boolean;
-  /** The directory for history and the node's identity. By default, history is kept in memory only. */
+  /**
+   * The directory for history, keys, jobs, revocations and the node's identity. Pass `false` to keep them in memory
+   * only; `node.options` then has `''`. With `NODE_ENV=production`, the node does not start without one of the two. A
+   * worker group needs the choice too, unless `NODE_ENV` is `development` or `test`, or the port is 0.
+   */
   readonly data: string;
   /**
    * When to flush history to disk. With `always`, a message is acknowledged only once it is on the disks of `acks`
@@ -249,9 +257,14 @@ export interface NodeOptions {
 export type SecretOption = 'clusterSecret' | 'apiKey' | 'tokenSecret' | 'eventsSecret';
 
 /** A complete set of a node's options, as `CreateNodeOptions` describes them. A single secret need not be in a list. */
-export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync' | 'anonymous' | 'deployment' | 'messageSize'> &
+export type AllOptions = Omit<
+  NodeOptions,
+  SecretOption | 'fsync' | 'anonymous' | 'deployment' | 'messageSize' | 'data'
+> &
   Partial<Pick<NodeOptions, 'fsync' | 'anonymous'>> & {
     readonly [K in keyof Pick<NodeOptions, 'deployment'>]?: string | undefined;
+  } & {
+    readonly [K in keyof Pick<NodeOptions, 'data'>]?: string | false | undefined;
   } & {
     readonly [K in keyof Pick<NodeOptions, 'messageSize'>]?: number | string | undefined;
   } & {
@@ -363,13 +376,13 @@ const CLUSTER_OPTIONS = [
     placeholder: 'NAME',
     kind: text(LIMITS.zoneBytesMax),
     default: '',
-    help: "this node's rack or availability zone; copies of a message go to different zones",
+    help: "this node's rack or availability zone; copies of a message go to different zones; default: the host in the node's address, so that they go to different machines",
   }),
   option('deployment', {
     placeholder: 'NAME',
     kind: text(1_024),
     default: '',
-    help: 'labels the nodes that are replaced together; during a deploy, old and new nodes each have a copy of every message',
+    help: 'labels the nodes that are replaced together, for a long blue/green pause; without it, nodes that join without data keep a copy of everything for ten minutes',
   }),
   option('preset', {
     placeholder: 'NAME',

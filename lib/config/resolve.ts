@@ -6,6 +6,7 @@
 import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
 import { completeOptions } from './complete.js';
+import { isDataChosen } from './data.js';
 import { type Environment, withRepairedNames } from './environment.js';
 import type { OptionSpec } from './kinds.js';
 import { checkNoneLost, isProtection } from './lost-settings.js';
@@ -90,6 +91,7 @@ export async function addEnvironment(
   const restored = Object.entries(values).filter(
     ([key]) => (isProtection(key) || ['anonymous', 'clusterSecret'].includes(key)) && isHidden(key),
   );
+  if (!isDataChosen(explicit.data) && values.data !== undefined) restored.push(['data', values.data]);
   return { given: { ...values, ...explicit, ...Object.fromEntries(restored) }, warnings };
 }
 
@@ -144,6 +146,7 @@ async function firstValue(spec: Pick<OptionSpec, 'key' | 'name' | 'kind'>, layer
       const label = layer.label(spec.name);
       throw new OptionError(label, `${label}: given twice, by value and by file`);
     }
+    if (spec.key === 'data' && !isDataChosen(value)) continue;
     if (isProtection(spec.key) && (value === false || value === 'false')) return false;
     if (value !== undefined) return readValue(spec, value, layer.label(spec.name));
     if (file === undefined) continue;

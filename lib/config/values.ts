@@ -71,6 +71,7 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
     case 'choice':
       return kind.choices.find((choice) => typeof raw === 'string' && choice === raw.toLowerCase()) ?? fail();
     case 'text':
+      if (kind.orNone && (raw === false || raw === 'false')) return false;
       return isText(raw, kind.bytesMax) ? raw : fail();
     case 'list':
       return readList(raw, kind.itemsMax) ?? fail();
@@ -134,7 +135,7 @@ function describeKind(kind: OptionKind): string {
     case 'choice':
       return `one of ${kind.choices.join(', ')}`;
     case 'text':
-      return `a text of at most ${kind.bytesMax} bytes without control characters`;
+      return `a text of at most ${kind.bytesMax} bytes without control characters${kind.orNone ? ', or false for none' : ''}`;
     case 'flag-or-list':
       return `true, false, or a list of at most ${kind.itemsMax} texts, none of them empty`;
     case 'list':

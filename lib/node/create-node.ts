@@ -10,6 +10,7 @@ import { isOpen, usesTokens } from '../config/openness.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { addEnvironment } from '../config/resolve.js';
 import { Core } from '../core/core.js';
+import { DataChoice } from './disk/data-choice.js';
 import {
   type AppServer,
   checkPath,
@@ -121,6 +122,9 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
   const canIdentify = !isMounted || open || usesTokens(complete) || complete.authUrl !== '';
   const identify = authenticate || (canIdentify ? undefined : () => null);
   checkHooks(options, complete);
+  const dataChoice = new DataChoice(given, server);
+  // a build may load a shared node, which is therefore only checked when it starts
+  if (mayStart === undefined) dataChoice.checkStart();
   const embedding = {
     path,
     ...(server && { server }),
@@ -142,6 +146,7 @@ async function startNode({ handleSignals = false, ...options }: CreateNodeOption
     {
       launcher: 'app',
       optionWarnings: warnings,
+      dataChoice,
       hasDefaultMemory: given.historyMemory === undefined,
       // `nuxt dev` starts a new thread while the old one closes
       mayHavePredecessor: mayStart !== undefined && !isMainThread,

@@ -3,14 +3,16 @@
 import { existsSync, lchownSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { chmod, copyFile, mkdir, truncate } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { joinRevocations, REVOCATIONS_FILE, RevocationFile } from '../../node/access/auth/revocation-file.js';
+import { joinRevocations, RevocationFile } from '../../node/access/auth/revocation-file.js';
 import { BackupContent } from '../../node/disk/backup-content.js';
 import { type EndMark, hasEndMark, parseEndMark } from '../../node/disk/backup-file.js';
+import { nodeDirectories } from '../../node/disk/data-layout.js';
 import {
   checkFormat,
   isOwnFile,
   journalFile,
   journalFilesIn,
+  REVOCATIONS_FILE,
   replaceFile,
   syncDirectory,
   syncToDisk,
@@ -20,7 +22,6 @@ import { DirectoryInUseError, lockDirectory } from '../../node/disk/lock.js';
 import { type Damage, frameOf, readHeader, recordsOf } from '../../node/disk/records.js';
 import { CommandError, UsageError } from '../failure.js';
 import { escaped, printJson, printLine } from '../output.js';
-import { nodeDirectories } from '../start/data-layout.js';
 import { flagsOf, quoted } from '../start/start-command.js';
 import { undoOnFailure } from '../undo.js';
 import { shortcomingsOf } from './backup.js';
@@ -54,20 +55,17 @@ export async function runRestore(
   const { cluster, slots } = backup.header;
   const flags = `--data ${quoted(resolve(options.data))} --cluster ${quoted(cluster)} --slots ${slots}${flagsOf(kept.options)}`;
   const command = `halod start ${flags}`;
-  const notes = [...notesOn(backup, data), ...kept.reasons];
+  const notes = [...notesOn(backup), ...kept.reasons];
   if (options.json) return printJson({ data, cluster, slots, command, notes });
   printLine(escaped(`restored ${file} to ${data}`));
   for (const text of notes) printLine(`note: ${escaped(text)}`);
   printLine(`now start the node with these options, and add your addresses and secrets: ${command}`);
 }
 
-function notesOn({ end }: Backup, data: string): string[] {
+function notesOn({ end }: Backup): string[] {
   const impliedEnd: EndMark = { lacks: [], isWhole: true, options: [], revocations: null };
   const notes = shortcomingsOf(end ?? impliedEnd);
   if (end === null) notes.push(NO_END_MARK);
-  const [workerData] = nodeDirectories(data, /* workers */ 2);
-  if (workerData !== data)
-    notes.push(escaped(`--workers does not read ${data} itself; for that, restore to ${workerData}`));
   return notes;
 }
 

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { defaultDirectory } from '../../config/data.js';
 import type { OptionKind } from '../../config/kinds.js';
 import type { Launcher } from '../../config/openness.js';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
@@ -42,9 +43,14 @@ function textOf({ type }: OptionKind, value: unknown): string {
 export function addOneCommand(options: NodeOptions, url: string, launcher: Launcher): string {
   // port 0 could open the new node
   const port = launcher === 'dev' || options.port === 0 ? 0 : options.port + 1;
-  const data = options.data === '' ? '' : unusedNameBeside(resolve(options.data));
-  const flags = flagsOf({ ...repeatedOptions(options), data });
+  const flags = flagsOf(repeatedOptions(options)) + dataFlagOf(options, launcher);
   return `halod ${launcher} --port ${port} --seed ${quoted(url.replace('http://', ''))}${flags}`;
+}
+
+/** The new node stores in the same way as the one with these options. */
+function dataFlagOf({ data, port }: NodeOptions, launcher: Launcher): string {
+  if (data === defaultDirectory(launcher, port)) return '';
+  return data === '' ? ' --no-data' : flagsOf({ data: unusedNameBeside(resolve(data)) });
 }
 
 /** Lines that name the options which `addOneCommand` leaves out. They show no values, because even a URL may hold a secret. */

@@ -8,6 +8,7 @@ import type { Launcher } from '../../config/openness.js';
 import type { NodeOptions } from '../../config/options.js';
 import { joinedSecrets, type OptionSources, type ResolvedOptions, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
+import { checkAllRead, nodeDirectories } from '../../node/disk/data-layout.js';
 import { coreOptions } from '../../node/lifecycle/core-options.js';
 import { announcesAbortedJoin } from '../../node/lifecycle/shutdown/successors.js';
 import type { Reloadable } from '../../node/lifecycle/starter.js';
@@ -16,12 +17,12 @@ import { type SeedRefusal, SHARED_IDENTITY_ADVICE } from '../../node/peers/links
 import { CommandError, EXIT, UsageError } from '../failure.js';
 import { reportFailure } from '../output.js';
 import { receiveSignals } from './child-signals.js';
-import { nodeDirectories, unreadDataWarning } from './data-layout.js';
+import { prepareDefaultDirectory } from './default-directory.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
 import { reload } from './reload.js';
 import { StartReporter } from './reporter.js';
-import { joinGroup, runWorkers } from './workers.js';
+import { checkWorkerOptions, joinGroup, runWorkers } from './workers.js';
 
 /** The process exits this long after the command has ended, so that its last output is still written. */
 const EXIT_DELAY_MS = 50;
@@ -39,10 +40,17 @@ export async function runStart(
     process.channel?.unref();
     throw error;
   });
-  const { options, json } = resolved;
-  const running = options.workers > 1 && cluster.isPrimary ? runWorkers(options, json) : runNode(resolved, sources);
   // reported here, because `json` may also come from the environment or the config file
-  return running.catch((error: unknown) => reportFailure(error, json ? 'log' : 'text'));
+  return run(resolved, sources).catch((error: unknown) => reportFailure(error, resolved.json ? 'log' : 'text'));
+}
+
+async function run(resolved: ResolvedOptions, sources: OptionSources): Promise<number> {
+  if (cluster.isWorker) return runNode(resolved, sources);
+  const { options, json } = resolved;
+  if (options.workers > 1) checkWorkerOptions(options);
+  checkAllRead(options.data, nodeDirectories(options.data, options.workers));
+  await prepareDefaultDirectory(options, sources.launcher);
+  return options.workers > 1 ? runWorkers(options, json) : runNode(resolved, sources);
 }
 
 async function runNode(resolved: ResolvedOptions, sources: OptionSources): Promise<number> {
@@ -72,8 +80,6 @@ async function runNode(resolved: ResolvedOptions, sources: OptionSources): Promi
   );
   const reporter: StartReporter = new StartReporter(node, json, launcher);
   for (const warning of joinedSecrets(process.env)) reporter.warn(warning);
-  const unreadData = cluster.isPrimary ? unreadDataWarning(given.data, 1) : undefined;
-  if (unreadData !== undefined) reporter.warn(unreadData);
   const ended = new Promise<number>((resolve, reject) => {
     node.once('closed', () => resolve(EXIT.done));
     node.once('superseded', () =>

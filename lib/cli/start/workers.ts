@@ -14,12 +14,12 @@ import { createInterface } from 'node:readline';
 import { WORKERS_VARIABLE } from '../../config/machine-memory.js';
 import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
+import { nodeDirectories } from '../../node/disk/data-layout.js';
 import type { Node } from '../../node/node.js';
 import { bindAddress, listenUrl } from '../../node/process/net/listen-url.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, escaped, logTime, note, printJson, printLine } from '../output.js';
+import { colour, logTime, note, printJson, printLine } from '../output.js';
 import { signalChild } from './child-signals.js';
-import { nodeDirectories, unreadDataWarning } from './data-layout.js';
 import { onHangup } from './hangup.js';
 import { describeExit, MAIN } from './processes.js';
 import { SharedPort } from './shared-port.js';
@@ -78,12 +78,14 @@ export function joinGroup(node: Node): void {
   send({ halod: 'serving', id: node.id, url: node.url });
 }
 
-export async function runWorkers(options: NodeOptions, json: boolean): Promise<number> {
+/** @throws UsageError */
+export function checkWorkerOptions(options: NodeOptions): void {
   const conflict = (why: string) => new UsageError(`--workers cannot be used with ${why}`, 'bad-option');
   if (options.advertise !== '') throw conflict('--advertise, because each worker has its own address');
-  if (options.keyFile !== '') throw conflict('--key-file, because each worker has its own key; use --data');
-  const warning = unreadDataWarning(options.data, options.workers);
-  if (warning !== undefined) note(`warning: ${escaped(warning)}`);
+  if (options.keyFile !== '') throw conflict('--key-file, because each worker has its own key');
+}
+
+export async function runWorkers(options: NodeOptions, json: boolean): Promise<number> {
   return new WorkerGroup(options, json).run();
 }
 
@@ -196,7 +198,7 @@ class WorkerGroup {
     // with --port 7400, worker 1 listens on 7401; the admin port is not shared, so worker 1 uses that port itself
     const own = ['--workers', '1', '--json', '--port', String(port === 0 ? 0 : port + index)];
     if (adminPort !== null) own.push('--admin-port', String(adminPort === 0 ? 0 : adminPort + index - 1));
-    if (data !== '') own.push('--data', this.#directories[index - 1]!);
+    own.push(...(data === '' ? ['--no-data'] : ['--data', this.#directories[index - 1]!]));
     // workers that know each other start together, perhaps with other ports than before, so each gets the same seeds
     const others = this.#workersKnowEachOther
       ? Array.from({ length: workers }, (_, i) => listenUrl(host, port + i + 1, tlsCert !== ''))

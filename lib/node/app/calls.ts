@@ -50,7 +50,7 @@ import { ChannelWriter, type WritableOptions } from '../../writer/channel-writer
 import type { KickOptions, RevokeOptions, RevokeResult, Revoker } from '../access/auth/revoker.js';
 import { readHistory, readPresence, readState } from '../process/core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../process/events.js';
-import { GroupService } from '../services/groups/group-service.js';
+import { type GroupContext, GroupService } from '../services/groups/group-service.js';
 import { Inspector, type InspectorContext } from '../services/inspection/inspector.js';
 import type { PatternContext } from '../services/patterns/pages.js';
 import {
@@ -75,6 +75,7 @@ export interface AppContext
     WriterContext,
     SubscriptionContext,
     PatternContext,
+    GroupContext,
     InspectorContext {
   readonly revoker: Revoker;
 }

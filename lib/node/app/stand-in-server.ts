@@ -7,6 +7,7 @@ import { type IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
+import type { ListeningServer } from '../disk/data-choice.js';
 import { endWithTimeout } from '../entrances/http/respond.js';
 import { type AppServer, hasTls } from '../entrances/server/embedding.js';
 import { intercept, isBelow } from '../entrances/server/intercept.js';
@@ -42,8 +43,9 @@ export class StandInServer extends Server {
         this.#add(server);
         if (!this.listening) {
           this.#address = address ?? (seeds.length === 0 ? NO_ADDRESS : null);
-          // these are the properties from which a node learns the state and the scheme of its server
+          // these are the properties from which a node learns the state, the requested port and the scheme of its server
           Object.defineProperty(this, 'listening', { value: true });
+          Object.assign(this, { _connectionKey: (server as ListeningServer)._connectionKey });
           if (hasTls(server)) Object.assign(this, { setSecureContext: undefined });
           resolve();
         } else if (isOnAppPort(server) && address?.port !== this.#address?.port && advertise === '') {

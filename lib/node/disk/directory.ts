@@ -25,6 +25,10 @@ export interface NumberedFile {
   readonly path: string;
 }
 
+export const REVOCATIONS_FILE = 'revocations.json';
+export const UNWRITABLE_ADVICE =
+  'set --data to a directory that this user may write to, or to false to keep everything in memory';
+
 const RENAME_TRIES_MAX = 20;
 const RENAME_RETRY_MS = 50;
 const NAME = /^history-(\d{6,15})\.log$/;
@@ -36,7 +40,7 @@ const SMALL_FILES = [
   'members',
   'members-leaving',
   'retention.json',
-  'revocations.json',
+  REVOCATIONS_FILE,
 ];
 
 /** Whether this is a history file or one of the small files. Their names end in `.new` until they are whole. */

@@ -169,6 +169,7 @@ export function createContext(parts: NodeParts, identity: Identity, url: string)
       starter.onAdminAct?.(act);
     }),
     groups: parts.groups,
+    dataChoice: starter.dataChoice,
     boundary: parts.boundary,
     now,
     onConnectionAccepted: () => {

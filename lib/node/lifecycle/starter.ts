@@ -6,6 +6,7 @@ import type { MemberTransition } from '../../core/cluster/events.js';
 import type { Core } from '../../core/core.js';
 import type { NodePorts } from '../../core/host/ports.js';
 import type { AdminAct } from '../access/logs/admin-log.js';
+import type { DataChoice } from '../disk/data-choice.js';
 import type { Identity } from '../peers/identity.js';
 import type { SeedRefusal } from '../peers/links/link-warnings.js';
 import type { ShutDown } from './shutdown/handle-signals.js';
@@ -18,6 +19,8 @@ export interface Starter {
   readonly launcher?: Launcher;
   /** Warnings that came up while the options were read. */
   readonly optionWarnings?: readonly string[];
+  /** Refuses the start, or a group, of an app that has not said where to store. */
+  readonly dataChoice?: DataChoice;
   /** `historyMemory` was fitted to the machine, so the node raises it if the stored history needs more. */
   readonly hasDefaultMemory?: boolean;
   /** If present, clients that come without a proxy may fail over to other nodes (direct-urls.ts). */

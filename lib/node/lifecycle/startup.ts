@@ -76,6 +76,7 @@ export class Startup {
   /** @throws Error, for example if the port is taken or a file cannot be read */
   async open(): Promise<Opened> {
     const { options, listeners, accessControl, warnings, starter, lifecycle } = this.#parts;
+    starter.dataChoice?.checkStart();
     this.#listening = listeners.listen();
     const [identity, url] = await Promise.all([this.#write(() => loadIdentity(options)), this.#listening]);
     const { id } = identity;

@@ -18,7 +18,7 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { OptionError } from '../../config/options.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
-import { checkFormat, readTextIfThere, setAside, writeAtomically } from '../disk/directory.js';
+import { checkFormat, readTextIfThere, setAside, UNWRITABLE_ADVICE, writeAtomically } from '../disk/directory.js';
 import { NewerFormatError } from '../disk/header.js';
 
 export interface Identity {
@@ -51,7 +51,9 @@ export async function loadIdentity(files: IdentityFiles): Promise<Identity> {
     return await loadFrom(files);
   } catch (error) {
     const option = files.keyFile && !(error instanceof NewerFormatError) ? '--key-file' : '--data';
-    throw new OptionError(option, `${option}: ${(error as Error).message}`);
+    const { message, code = '' } = error as NodeJS.ErrnoException;
+    const advice = option === '--data' && ['EACCES', 'EPERM', 'EROFS'].includes(code) ? `; ${UNWRITABLE_ADVICE}` : '';
+    throw new OptionError(option, `${option}: ${message}${advice}`);
   }
 }
 

@@ -3,9 +3,7 @@ import { join } from 'node:path';
 import { LIMITS } from '../../../base/limits.js';
 import { OptionError } from '../../../config/options.js';
 import { decodeRevocations, encodeRevocations, type Revocation } from '../../../wire/peer/revocations.js';
-import { readTextIfThere, writeAtomically } from '../../disk/directory.js';
-
-export const REVOCATIONS_FILE = 'revocations.json';
+import { REVOCATIONS_FILE, readTextIfThere, writeAtomically } from '../../disk/directory.js';
 
 /**
  * Merges lists, keeping the newest revocation for each kind, subject and channel. Above the limit, those that expire

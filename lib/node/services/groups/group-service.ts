@@ -18,20 +18,23 @@ import type {
   WorkHandler,
 } from '../../../wire/client/groups.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { DataChoice } from '../../disk/data-choice.js';
 import { type CoreAccess, type CoreCall, query } from '../../process/core-queries.js';
 import type { Stats } from '../../process/stats.js';
 import { acknowledgementFrom, nextFrom, receiptOf, renewalFrom, settingsFrom } from './fields.js';
 import { workMessageOf } from './work-messages.js';
 
-interface ServiceContext extends CoreAccess {
+export interface GroupContext extends CoreAccess {
   readonly stats: Stats;
+  /** Only a node in an app has one. */
+  readonly dataChoice?: DataChoice | undefined;
 }
 
 const handlerScope: GroupLink['handlerScope'] = new AsyncLocalStorage();
 
 export class GroupService {
   readonly #localWorkers = new Set<Consumer>();
-  readonly #context: () => ServiceContext;
+  readonly #context: () => GroupContext;
   /** For each call of `next` that waits, the function that withdraws it. */
   readonly #waiting = new Set<() => void>();
   #isLeaving = false;
@@ -39,12 +42,13 @@ export class GroupService {
   #isInterrupted = false;
   #hasStopped = false;
 
-  constructor(context: () => ServiceContext) {
+  constructor(context: () => GroupContext) {
     this.#context = context;
   }
 
   /** The lag is optional because counting it visits every waiting message, and a starting worker does not need it. */
-  put(name: string, fields: object, { withLag = false } = {}): Promise<GroupDefinition> {
+  async put(name: string, fields: object, { withLag = false } = {}): Promise<GroupDefinition> {
+    this.#context().dataChoice?.checkNewGroup();
     const stored = this.#ask<GroupSettings>((core, answer, now) =>
       core.putGroup(name, settingsFrom(fields), answer, now),
     );

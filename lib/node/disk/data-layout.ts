@@ -4,10 +4,10 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { REVOCATIONS_FILE } from '../../node/access/auth/revocation-file.js';
-import { journalFilesIn } from '../../node/disk/directory.js';
+import { OptionError } from '../../config/options.js';
+import { journalFilesIn, REVOCATIONS_FILE } from './directory.js';
 
-/** The directory of each node; none without `--data`. */
+/** The directory of each node; none with `--no-data`. */
 export function nodeDirectories(data: string, workers: number): string[] {
   if (data === '') return [];
   const [ofFirstWorker, ...others] = Array.from({ length: workers }, (_, i) => join(data, `worker-${i + 1}`));
@@ -15,16 +15,20 @@ export function nodeDirectories(data: string, workers: number): string[] {
   return [choices.find(hasData) ?? choices[0]!, ...others];
 }
 
-/** A warning if `data` has files that none of the nodes reads. */
-export function unreadDataWarning(data: string, workers: number): string | undefined {
-  if (data === '') return undefined;
-  const used = nodeDirectories(data, workers);
-  const unread = [data, ...workerDirectoriesIn(data)].filter((path) => !used.includes(path) && hasData(path));
-  if (unread.length === 0) return undefined;
-  return (
-    `no node reads the files in ${unread.join(', ')}, which were written with another number of --workers. ` +
-    'Messages and revocations that are only there are missing. To get them, start with the earlier number, ' +
-    'run halod backup, and restore that backup'
+/** `data` and those of its workers, as far as they have history or revocations. */
+export function directoriesWithData(data: string): string[] {
+  return [data, ...workerDirectoriesIn(data)].filter(hasData);
+}
+
+/** `used`: the directories of the nodes that are about to start. @throws OptionError if `data` has other ones with data */
+export function checkAllRead(data: string, used: readonly string[]): void {
+  const unread = data === '' ? [] : directoriesWithData(data).filter((path) => !used.includes(path));
+  if (unread.length === 0) return;
+  throw new OptionError(
+    '--data',
+    `--data: no node would read ${unread.join(', ')}, where another number of workers has stored data. ` +
+      'Run halod start with the earlier number. To change it, run halod backup then, and restore into an empty directory. ' +
+      'If other machines hold the same data, delete these files instead',
   );
 }
 

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeDirectories, unreadDataWarning } from '../../lib/cli/start/data-layout.js';
+import { checkAllRead, nodeDirectories } from '../../../lib/node/disk/data-layout.js';
 
 const CASES: readonly { stored: string[]; used: string[]; unread?: string }[] = [
   { stored: [], used: ['.'] },
@@ -15,7 +15,7 @@ const CASES: readonly { stored: string[]; used: string[]; unread?: string }[] = 
 ];
 
 for (const { stored, used, unread } of CASES) {
-  test(`with history in [${stored}], nodes use [${used}] and warn of the rest`, (t) => {
+  test(`with history in [${stored}], nodes use [${used}] and refuse to leave any unread`, (t) => {
     const data = mkdtempSync(join(tmpdir(), 'halod-layout-'));
     t.teardown(() => rmSync(data, { recursive: true }));
     const pathOf = (name: string): string => join(data, name);
@@ -24,6 +24,8 @@ for (const { stored, used, unread } of CASES) {
       writeFileSync(join(directory, 'history-000001.log'), '');
     }
     t.deepEqual(nodeDirectories(data, used.length), used.map(pathOf));
-    t.is(unreadDataWarning(data, used.length)?.match(/files in (.*), which/)?.[1], unread && pathOf(unread));
+    const check = (): void => checkAllRead(data, used.map(pathOf));
+    if (unread === undefined) t.notThrows(check);
+    else t.is(t.throws(check).message.match(/would read (.*), where/)?.[1], pathOf(unread));
   });
 }
