@@ -228,16 +228,19 @@ testWithHelm('Prometheus and the autoscalers get the credential for metrics, and
   }
 });
 
-testWithHelm('pods spread over zones and look theirs up, unless each machine is to count as a zone', async (t) => {
-  const rendered = await render(...WITH_SECRET);
-  t.regex(rendered, /topologyKey: topology.kubernetes.io\/zone\s+whenUnsatisfiable: ScheduleAnyway/);
-  t.regex(rendered, /HALOD_CONFIG, value: \/config\/zone.json/);
-  // the variable would win over the file
-  t.notRegex(rendered, /HALOD_ZONE|ClusterRole/);
-  const perMachine = await render(...WITH_SECRET, '--set', 'zonePerMachine=true');
-  t.regex(perMachine, /HALOD_ZONE.*spec.nodeName/);
-  t.notRegex(perMachine, /initContainers|kind: Role/);
-});
+testWithHelm(
+  'pods spread over zones and look theirs up, unless the nodes have a config file of their own',
+  async (t) => {
+    const rendered = await render(...WITH_SECRET);
+    t.regex(rendered, /topologyKey: topology.kubernetes.io\/zone\s+whenUnsatisfiable: ScheduleAnyway/);
+    t.regex(rendered, /HALOD_CONFIG, value: \/config\/zone.json/);
+    // the variable would win over the file
+    t.notRegex(rendered, /HALOD_ZONE|ClusterRole/);
+    const perMachine = await render(...WITH_SECRET, '--set', 'options.config=/etc/halod.json');
+    t.regex(perMachine, /HALOD_ZONE.*spec.nodeName/);
+    t.notRegex(perMachine, /initContainers|kind: Role/);
+  },
+);
 
 const renderWith = (values: string) => render('--set', `existingSecret=secrets,${values}`);
 

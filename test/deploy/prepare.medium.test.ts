@@ -15,6 +15,7 @@ import { deriveKey } from '../../lib/node/access/auth/limited-key.js';
 interface Endpoint {
   readonly nodeName: string;
   readonly zone?: string;
+  readonly targetRef?: { readonly name: string };
 }
 
 /** Runs the script on the machine `m1`. Each request for the endpoints gets the next of `answers`. */
@@ -35,6 +36,7 @@ async function prepare(t: ExecutionContext, answers: (Endpoint[] | null)[]): Pro
     ENDPOINTS: url,
     METRICS_SECRET: url,
     MACHINE: 'm1',
+    REPLICAS: '2',
     CONFIG_FILE: join(folder, 'zone.json'),
     API_KEY_FILE: join(folder, 'keys'),
     TOKEN_FILE: join(folder, 'token'),
@@ -53,6 +55,21 @@ async function prepare(t: ExecutionContext, answers: (Endpoint[] | null)[]): Pro
 test('a node gets the zone of its machine, once Kubernetes lists an endpoint there', async (t) => {
   const other = { nodeName: 'm2', zone: 'west' };
   t.is((await prepare(t, [null, [other], [other, { nodeName: 'm1', zone: 'east' }]])).zone, 'east');
+});
+
+test('the machine is the zone if all pods are in one zone, but not while the others are still to come', async (t) => {
+  const pod = (nodeName: string, zone: string): Endpoint => ({ nodeName, zone, targetRef: { name: nodeName } });
+  const own = pod('m1', 'east');
+  t.is((await prepare(t, [[own, pod('m2', 'east')]])).zone, 'm1');
+  t.is(
+    (
+      await prepare(t, [
+        [own, own],
+        [own, pod('m2', 'west')],
+      ])
+    ).zone,
+    'east',
+  );
 });
 
 test('a machine without a zone counts as a zone of its own', async (t) => {

@@ -18,10 +18,6 @@ extraArgs: []
 # How long a leaving node may take to hand over its slots and move its clients. Kubernetes waits a little longer than that.
 drainTimeoutSeconds: 60
 
-# Copies of a message go to different zones (topology.kubernetes.io/zone). A machine without that label counts as a zone of its own.
-# Set this if all machines are in one zone, so that the copies still go to different machines.
-zonePerMachine: false
-
 # The pods start with their volumes, but without nodes, so that a backup can be restored.
 maintenance: false
 

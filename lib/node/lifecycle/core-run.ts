@@ -116,7 +116,7 @@ export class CoreRun {
     const { node, stats, log, warnings, scheduler, usage, boundary, listeners, writes, trend, starter } = this.#parts;
     const { accessControl } = this.#parts;
     const { revoker } = accessControl;
-    const { identity, url, disk, context } = this.opened;
+    const { identity, disk, context } = this.opened;
     return {
       random: this.#parts.random,
       ...disk.ports,
@@ -167,7 +167,6 @@ export class CoreRun {
         trend.onEvent(event);
         if (event.type !== 'member') return;
         if (event.id !== identity.id) starter.onMemberChange?.(event);
-        if (event.to === 'alive') setImmediate(() => this.settings.checkZones(url, this.#parts.sharesPort));
         setImmediate(() => node.emit('member', { id: event.id, state: event.to }));
       },
       onPublishAnswered: (ms) => stats.publishLatency.add(ms),

@@ -6,7 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 
 // ENDPOINTS and METRICS_SECRET are URLs. Each is set only if its step is needed.
-const { ENDPOINTS, MACHINE, CONFIG_FILE, METRICS_SECRET, API_KEY_FILE, TOKEN_FILE } = process.env;
+const { ENDPOINTS, MACHINE, REPLICAS, CONFIG_FILE, METRICS_SECRET, API_KEY_FILE, TOKEN_FILE } = process.env;
 const PATIENCE_MS = 30_000;
 const REQUEST_TIMEOUT_MS = 5_000;
 const RETRY_MS = 500;
@@ -30,12 +30,19 @@ async function retry(step, consequence) {
   }
 }
 
-/** Endpoints repeat the zone label of their machine. Reading the label itself would need rights outside the namespace. */
+/**
+ * Endpoints repeat the zone label of their machine. Reading the label itself would need rights outside the namespace. If all pods
+ * are in one zone, it would not keep their copies apart, so there is no result.
+ */
 async function findZone() {
   const { items } = await askKubernetes(ENDPOINTS);
-  const endpoint = items.flatMap(({ endpoints }) => endpoints ?? []).find(({ nodeName }) => nodeName === MACHINE);
-  if (endpoint === undefined) throw new Error(`no endpoint is on ${MACHINE}`);
-  return endpoint.zone;
+  const all = items.flatMap(({ endpoints }) => endpoints ?? []);
+  const own = all.find(({ nodeName }) => nodeName === MACHINE);
+  if (own === undefined) throw new Error(`no endpoint is on ${MACHINE}`);
+  if (all.some(({ zone }) => zone !== own.zone)) return own.zone;
+  // a pod has an endpoint for each kind of address
+  const pods = new Set(all.map(({ targetRef }) => targetRef?.name)).size;
+  if (own.zone && pods < Number(REPLICAS)) throw new Error(`only ${pods} of ${REPLICAS} pods have an endpoint`);
 }
 
 async function writeZone() {

@@ -48,7 +48,7 @@ secret, so they get it, if there is one, only as a variable.
 {{- /* The zone reaches a node in a config file, so it cannot be looked up for a node that has a config file of its own. */}}
 {{- define "halod.findsZone" -}}
 {{- $given := (include "halod.given" . | fromJson).args | join " " }}
-{{- if not (or .Values.zonePerMachine (regexMatch "--(zone|config)\\b" $given)) }}yes{{ end }}
+{{- if not (regexMatch "--(zone|config)\\b" $given) }}yes{{ end }}
 {{- end }}
 
 {{- define "halod.needsMetricsKey" -}}

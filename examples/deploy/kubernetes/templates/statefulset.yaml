@@ -64,6 +64,7 @@ spec:
             - name: ENDPOINTS
               value: https://kubernetes.default.svc/apis/discovery.k8s.io/v1/namespaces/{{ .Release.Namespace }}/endpointslices?labelSelector=kubernetes.io/service-name={{ .Release.Name }}-nodes
             - {name: MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: REPLICAS, value: '{{ min 3 .Values.replicas }}'}
             - {name: CONFIG_FILE, value: /config/zone.json}
             {{- end }}
             {{- if include "halod.needsMetricsKey" . }}

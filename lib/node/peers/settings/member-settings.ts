@@ -11,7 +11,6 @@ import { ClusterRetention, type ClusterRetentionPorts } from './cluster-retentio
 import { COMPARED_NAMES, compareDigests, digestsOf } from './compared.js';
 import type { KnownPolicy } from './known-policies.js';
 import { raisedMessageSize, shortRetentionWarning } from './message-size.js';
-import { zoneWarning } from './zone-warning.js';
 
 const CHECK_INTERVAL_MS = 1_000;
 /** If one node has more secrets than another for this long, a rotation was left unfinished. */
@@ -44,7 +43,6 @@ export class MemberSettings {
   #digestedOptions: NodeOptions | null = null;
   #digests: Announcement['settings'] = {};
   #timer: NodeJS.Timeout | null = null;
-  #hasWarnedOfZones = false;
   #hasLargeMessages = false;
 
   constructor(options: NodeOptions, self: Omit<KnownPolicy, 'policy'>, ports: MemberSettingsPorts) {
@@ -107,17 +105,6 @@ export class MemberSettings {
     this.#peers.get(id)!.digests = announcement.settings;
     this.#retention.learn(announcement, id, this.#ports.now());
     this.#check();
-  }
-
-  /** Call it when a member has become alive. It warns only once. */
-  checkZones(url: string, sharesPort: boolean): void {
-    if (this.#hasWarnedOfZones) return;
-    const { zone, copies, acks } = this.#options;
-    const records = this.#ports.core.membership.members().flatMap((member) => (isLive(member) ? [member.record] : []));
-    const warning = zoneWarning({ url, sharesPort, zone, copies, acks }, records);
-    if (warning === undefined) return;
-    this.#hasWarnedOfZones = true;
-    this.#ports.warn(warning);
   }
 
   async #computeDigests(): Promise<void> {
