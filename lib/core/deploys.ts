@@ -8,12 +8,14 @@ import { LIMITS } from '../base/limits.js';
 import { remember } from '../base/remember.js';
 import type { NodeId } from '../wire/ids.js';
 import type { RoutingMessage } from '../wire/peer/routing.js';
-import { deploymentOf } from './cluster/membership/deployment-label.js';
+import { deploymentOf, isNewcomer } from './cluster/membership/deployment-label.js';
 import type { RecordVersion } from './cluster/membership/record.js';
 import { isLive, type LinkDownReason, type Member } from './cluster/membership/types.js';
 import { largeDeployments } from './cluster/table/deployments.js';
 import type { DeliveryParts } from './delivery/parts.js';
 import type { Handover } from './log/replication/handover.js';
+import { Newcomer } from './newcomer.js';
+import { OutlivedMembers } from './outlived-members.js';
 import type { Timer } from './runtime/timer-queue.js';
 
 const ASK_INTERVAL_MS = 100;
@@ -47,12 +49,16 @@ export class Deploys {
   readonly #hungUp = new Set<NodeId>();
   /** When each member was forgotten that has only fallen silent, and so may still be running. */
   readonly #forgottenSilentAt = new Map<NodeId, number>();
+  readonly #newcomer: Newcomer;
+  readonly #outlived: OutlivedMembers;
   readonly #nextCheck: Timer;
   readonly #advice: Timer;
 
   constructor(parts: DeployParts, isFirstNode: boolean) {
     this.#parts = parts;
     this.#isComplete = isFirstNode;
+    this.#newcomer = new Newcomer(parts);
+    this.#outlived = new OutlivedMembers(parts);
     this.#nextCheck = parts.timers.create((now) => this.#forgetReplaced(now));
     this.#advice = parts.timers.create(() => this.#adviseToForget());
   }
@@ -90,6 +96,8 @@ export class Deploys {
   onViewChange(now: number): void {
     const { membership } = this.#parts;
     for (const id of this.#hungUp) if (membership.get(id) === undefined) this.#hungUp.delete(id);
+    this.#outlived.onViewChange();
+    this.#newcomer.onViewChange(now);
     this.#checkSoon(now);
     if (this.#unreplacedFailures().length > 1) this.#advice.setAt(now + ADVICE_AFTER_MS);
   }
@@ -124,11 +132,18 @@ export class Deploys {
     return this.#pollOwners({ isJoining: true }, now) || now >= this.#joinDeadline;
   }
 
+  beforeAlive(now: number): void {
+    this.#newcomer.beforeAlive(now);
+  }
+
   /** Whether the nodes of other deployments may now be killed. A joiner calls it repeatedly, once it has announced that it is alive. */
   isReady(now: number): boolean {
     this.#isComplete = !this.#isDeploy || this.#pollOwners({ isJoining: true }, now);
     this.#readyDeadline ??= now + READY_WAIT_MS_MAX;
-    if (this.#isComplete || now < this.#readyDeadline) return this.#isComplete;
+    if (!this.#isComplete && now < this.#readyDeadline) return false;
+    this.#newcomer.onReady(now);
+    this.#outlived.onReady(this.#confirmed);
+    if (this.#isComplete) return true;
     this.#parts.ports.warn?.(
       `this deployment may still lack messages of the nodes ${this.#unconfirmedOwners().join(', ')}; ` +
         'check their links, and let the old nodes drain instead of killing them',
@@ -171,17 +186,21 @@ export class Deploys {
     else this.#nextCheck.setAt(now + ASK_INTERVAL_MS);
   }
 
-  /** The failed members of other deployments that have ended, and whose entries this deployment has. */
+  /** The failed members that have ended, and whose entries this node's deployment or side has. */
   #replacedMembers(): Member[] {
-    const { self, membership, placement, channels } = this.#parts;
+    const { membership, channels } = this.#parts;
     // a node that cannot commit may be the small side of a partition, and must not make itself the whole cluster
     if (!this.#isComplete || (channels.copies.refusesPublishes && !this.#mayContinueAlone)) return [];
-    const ended = membership
-      .members()
-      .filter((m) => m.state === 'failed' && !this.#isInOwnDeployment(m) && this.#hasEnded(m));
-    if (ended.length === 0) return [];
-    const own = largeDeployments(placement.table.members).find((ids) => ids.has(self));
-    return own === undefined || channels.health.awaitedMembers.some((id) => own.has(id)) ? [] : ended;
+    return membership.members().filter((member) => {
+      const survivors = member.state === 'failed' && this.#hasEnded(member) ? this.#survivorsOf(member) : undefined;
+      return survivors !== undefined && !channels.health.awaitedMembers.some((id) => survivors.has(id));
+    });
+  }
+
+  #survivorsOf(member: Member): ReadonlySet<NodeId> | undefined {
+    const { self, placement } = this.#parts;
+    if (this.#isInOwnDeployment(member)) return this.#outlived.survivorsOf(member);
+    return largeDeployments(placement.table.members).find((ids) => ids.has(self));
   }
 
   /**
@@ -203,16 +222,18 @@ export class Deploys {
   }
 
   get #isDeploy(): boolean {
-    return this.#parts.membership.members().some((member) => isLive(member) && !this.#isInOwnDeployment(member));
+    const members = this.#parts.membership.members();
+    return this.#newcomer.isActive || members.some((member) => isLive(member) && !this.#isInOwnDeployment(member));
   }
 
   get #hasSuccessor(): boolean {
     return this.#parts.membership.members().some((member) => member.state !== 'left' && this.#isSuccessor(member));
   }
 
-  /** Whether the member is in another deployment, and has started after this node. It may have failed since. */
+  /** Whether the member has started after this node, in another deployment or as a newcomer. It may have failed since. */
   #isSuccessor(member: Member): boolean {
-    return member.record.generation > this.#parts.membership.self.generation && !this.#isInOwnDeployment(member);
+    const isLater = member.record.generation > this.#parts.membership.self.generation;
+    return isLater && (!this.#isInOwnDeployment(member) || isNewcomer(member.record));
   }
 
   /**
@@ -220,7 +241,10 @@ export class Deploys {
    * predecessor has been replaced twice.
    */
   #hasEnded(member: Member): boolean {
-    return this.#isSeenToEnd(member) || this.#hasSuccessor;
+    if (this.#isSeenToEnd(member)) return true;
+    if (this.#isInOwnDeployment(member)) return this.#outlived.isSilenceEnough(member);
+    const members = this.#parts.membership.members();
+    return members.some((m) => m.state !== 'left' && !this.#isInOwnDeployment(m) && this.#isSuccessor(m));
   }
 
   #isSeenToEnd({ id, record }: Member): boolean {
@@ -250,7 +274,7 @@ export class Deploys {
   #forgetForGood(id: NodeId, version: RecordVersion, now: number): void {
     const { membership } = this.#parts;
     const member = membership.get(id);
-    const isOnlySilent = member !== undefined && !this.#isInOwnDeployment(member) && !this.#isSeenToEnd(member);
+    const isOnlySilent = member !== undefined && !this.#isSeenToEnd(member);
     if (isOnlySilent && this.#hasSuccessor) remember(this.#forgottenSilentAt, id, now, LIMITS.membersMax);
     membership.forgetForGood(id, version, now);
   }

@@ -39,7 +39,7 @@ const STALLED_SHARE = 0.9;
 type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
 
 interface LifecycleParts extends DeliveryParts {
-  readonly deploys: Pick<Deploys, 'mayTakeSlots' | 'isReady'>;
+  readonly deploys: Pick<Deploys, 'mayTakeSlots' | 'beforeAlive' | 'isReady'>;
   readonly groupCalls: GroupCalls;
   readonly handover: Handover;
   readonly repairs: Pick<Repairs, 'repairBeforeJoin'>;
@@ -90,13 +90,12 @@ export class Lifecycle {
 
   drain(now: number): void {
     if (this.state === 'draining' || this.state === 'left') return;
-    const isNewcomer = this.state === 'joining' && !this.#hasAnnouncedAlive;
+    const hasNoSlots = this.state === 'joining' && !this.#hasAnnouncedAlive;
     this.#drainBeganAt = now;
     this.#drainDeadline = now + (this.#others().some(isLive) ? this.#parts.options.drainTimeoutMs : 0);
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
     this.#enter('draining');
-    // a newcomer owns no slots yet, so it can leave at once
-    if (isNewcomer) return this.#leave(now);
+    if (hasNoSlots) return this.#leave(now);
     this.#parts.membership.setState('draining', now);
   }
 
@@ -134,6 +133,7 @@ export class Lifecycle {
   }
 
   #becomeAlive(now: number): void {
+    this.#parts.deploys.beforeAlive(now);
     this.#parts.membership.setState('alive', now);
     this.#hasAnnouncedAlive = true;
     this.#adoptionDeadline = now + LIFECYCLE_TIMES.adoptionMs;

@@ -20,6 +20,7 @@ import { Surveys } from './clients/surveys.js';
 import { ClusterClock } from './cluster/clock.js';
 import { Directory } from './cluster/directory.js';
 import { LoneStart } from './cluster/lone-start.js';
+import { newcomerVersion } from './cluster/membership/deployment-label.js';
 import { Membership } from './cluster/membership/membership.js';
 import { MemberMemory } from './cluster/membership/memory.js';
 import { leaseMsOf } from './cluster/membership/options.js';
@@ -123,9 +124,11 @@ export class Parts implements DeliveryParts {
     this.network = new PeerNetwork(this, leaseMsOf(options.membership.timing));
     this.load = new ClusterLoad(this.self, options.scaling, options.channels.copies);
     this.memberMemory = new MemberMemory(this.self, options.channels.copies, savedMembership);
+    const isNewcomer = options.newcomerMs !== undefined && savedMembership === null && !isFirstNode;
+    const version = isNewcomer ? newcomerVersion(options.membership.version, 0) : options.membership.version;
     this.membership = new Membership(
       // `meetsAll`: a new member gets no slots before this node has met it
-      { ...options.membership, savedMembership, state: isFirstNode ? 'alive' : 'joining', meetsAll: true },
+      { ...options.membership, version, savedMembership, state: isFirstNode ? 'alive' : 'joining', meetsAll: true },
       this.#membershipPorts(),
     );
     this.timers.whenDue(

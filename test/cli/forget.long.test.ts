@@ -30,16 +30,9 @@ test('after halod forget, the last of four nodes publishes and is backed up agai
   t.like(JSON.parse(backup.stdout), { whole: true, lacks: [] });
 });
 
-test('a node takes the label of its deployment from the host, unless it is given one', async (t) => {
-  for (const [flags, label] of [
-    [[], 'of-host'],
-    [['--deployment', 'own'], 'own'],
-  ] as const) {
-    const node = start(['start', '--port', '0', '--json', ...flags], {
-      environment: { RAILWAY_DEPLOYMENT_ID: 'of-host' },
-    });
-    t.teardown(() => node.kill('SIGKILL'));
-    const { url } = JSON.parse(await node.line(() => true));
-    t.regex((await run(['status', '--node', url])).stdout, new RegExp(` alive .* ${label}$`, 'm'));
-  }
+test('`halod status` shows the label of a deployment', async (t) => {
+  const node = start(['start', '--port', '0', '--json', '--deployment', 'own']);
+  t.teardown(() => node.kill('SIGKILL'));
+  const { url } = JSON.parse(await node.line(() => true));
+  t.regex((await run(['status', '--node', url])).stdout, / alive .* own$/m);
 });

@@ -130,6 +130,7 @@ export class TestCluster {
       weight?: number;
       zone?: string;
       deployment?: string;
+      newcomerMs?: number;
       sessionsPerSecond?: number;
       clientsMax?: number;
       drainTimeoutMs?: number;
@@ -171,6 +172,7 @@ export class TestCluster {
         sessionsPerSecond: options.sessionsPerSecond ?? 2_000,
         ...(options.clientsMax === undefined ? {} : { clientsMax: options.clientsMax }),
         tokenLifetimeMs: 86_400_000,
+        newcomerMs: options.newcomerMs,
         drainTimeoutMs: options.drainTimeoutMs ?? 10_000,
         scaling: options.scaling ?? SCALING_DEFAULTS,
       },

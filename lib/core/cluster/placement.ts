@@ -6,7 +6,7 @@
 import { remember } from '../../base/remember.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { Slices } from '../runtime/slices.js';
-import { deploymentOf } from './membership/deployment-label.js';
+import { deploymentOf, isNewcomer } from './membership/deployment-label.js';
 import type { Membership } from './membership/membership.js';
 import type { Member } from './membership/types.js';
 import { LayoutCache } from './table/layout.js';
@@ -170,6 +170,7 @@ export class Placement {
         weight: record.weight,
         zone: record.zone,
         deployment: deploymentOf(record),
+        newSince: isNewcomer(record) ? record.generation : undefined,
         live: state !== 'failed' && met,
       });
     }

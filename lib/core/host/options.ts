@@ -23,6 +23,8 @@ export interface CoreOptions {
   readonly messageSize?: number | undefined;
   /** How many of `sessionsPerSecond` may be moved here from other nodes. The default is all. */
   readonly movesPerSecond?: number;
+  /** For how long a node that joins without data counts as a newcomer (newcomer.ts). Without it, the node never does. */
+  readonly newcomerMs?: number | undefined;
   readonly drainTimeoutMs: number;
   readonly scaling: ScalingOptions;
 }

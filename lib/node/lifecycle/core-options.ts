@@ -3,15 +3,15 @@
 import { LIMITS } from '../../base/limits.js';
 import { VERSION } from '../../base/version.js';
 import { readChannelPatterns } from '../../config/channel-rules.js';
-import { deploymentOfHost } from '../../config/deployment.js';
 import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
 import { labelledVersion } from '../../core/cluster/membership/deployment-label.js';
 import { type MembershipOptions, TIMINGS } from '../../core/cluster/membership/options.js';
 import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../../core/cluster/scaling/options.js';
-import { TABLE_VERSION } from '../../core/cluster/table/table.js';
+import { digest64, TABLE_VERSION } from '../../core/cluster/table/table.js';
 import type { CoreOptions } from '../../core/host/options.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../core/log/options.js';
+import { NEWCOMER_MS } from '../../core/newcomer.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
 import { channelRules } from '../disk/policy.js';
@@ -53,8 +53,8 @@ export function coreOptions(
       generation: identity.generation,
       url,
       weight: options.weight,
-      zone: options.zone,
-      version: labelledVersion(VERSION, options.deployment || deploymentOfHost(process.env)),
+      zone: options.zone || machineOf(url),
+      version: labelledVersion(VERSION, options.deployment),
       ...seedsOf(options, url, sharesPort),
       bootstrap: options.bootstrap,
       timing: TIMINGS[options.preset],
@@ -82,9 +82,17 @@ export function coreOptions(
     clientsMax: connectionLimits(descriptorLimit()).clients,
     movesPerSecond: options.moveRate,
     tokenLifetimeMs: options.tokenLifetimeMs,
+    newcomerMs: NEWCOMER_MS,
     drainTimeoutMs: options.drainTimeoutMs,
     scaling: scalingOf(options),
   };
+}
+
+/** The default zone. A cluster on the loopback address has one machine, and needs no name for it. */
+function machineOf(url: string): string {
+  const { hostname } = new URL(url);
+  if (['localhost', '127.0.0.1', '[::1]'].includes(hostname)) return '';
+  return hostname.length <= LIMITS.zoneBytesMax ? hostname : digest64(hostname);
 }
 
 function keyLimits({ channels, keys }: NodeOptions): ChannelsOptions['keyLimits'] {

@@ -42,6 +42,7 @@ export interface DeliveryNodeOptions {
   readonly seeds: readonly string[];
   readonly zone?: string;
   readonly deployment?: string | undefined;
+  readonly newcomerMs?: number | undefined;
   readonly sessionsPerSecond: number;
   readonly newcomers?: NodePorts['newcomers'];
   /** Whether the node keeps a journal on the disk of its host. */
@@ -126,6 +127,7 @@ export class DeliveryNodeProgram implements Program {
         relay: false,
         sessionsPerSecond: options.sessionsPerSecond,
         tokenLifetimeMs: 86_400_000,
+        newcomerMs: options.newcomerMs,
         drainTimeoutMs: 8_000,
         scaling: SCALING_DEFAULTS,
       },

@@ -1,6 +1,6 @@
 /**
  * The profile `deploy`: all nodes are replaced, one to three times in a row, at new addresses and while users keep writing. Failed
- * deploys, slow canaries and partitions between two deployments come in between.
+ * deploys, slow canaries and partitions between two deployments come in between. The profile `unlabelled` is the same without labels.
  */
 import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';

@@ -28,7 +28,7 @@ const inLog = (file: string, find: string, replace: string): Edit => ({
 export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'a new deployment gets no copies of its own',
-    edit: { file: 'core/cluster/table/table', find: 'size < live.length', replace: 'false' },
+    edit: { file: 'core/cluster/table/deployments', find: 'size < live.length', replace: 'false' },
     profile: 'deploy',
     seeds: [3],
     rule: 'nothing-lost',
@@ -46,7 +46,11 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'the silent nodes of a failed deploy stay members',
-    edit: { file: 'core/deploys', find: '(member) || this.#hasSuccessor', replace: '(member)' },
+    edit: {
+      file: 'core/deploys',
+      find: "return members.some((m) => m.state !== 'left'",
+      replace: "return [].some((m) => m.state !== 'left'",
+    },
     profile: 'deploy',
     seeds: [2],
   },

@@ -4,6 +4,7 @@ import { MEMORY_MARGIN } from '../../../lib/cli/backup/restore-options.js';
 import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../lib/core/core.js';
 import { historyLimitsOf, keyLimitsOf } from '../../../lib/core/log/options.js';
+import { NEWCOMER_MS } from '../../../lib/core/newcomer.js';
 import { BackupContent } from '../../../lib/node/disk/backup-content.js';
 import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.js';
@@ -214,7 +215,12 @@ class JudgeRun {
     const seeds = deployment === undefined ? urls : [SERVICE_URLS.name];
     const journal = profile !== 'deploy' || seed % 3 === 0;
     const channels = { ...options, historyBytesPerNode: this.#memoryBytes };
-    const settings = { slots: options.slots, channels, timing: TIMINGS[timing], seeds, deployment };
+    const roles = {
+      deployment: this.#scenario.isUnlabelled ? '' : deployment,
+      // the short time ends amid the faults
+      newcomerMs: profile === 'deploy' || seed % 3 === 0 ? NEWCOMER_MS : 8_000,
+    };
+    const settings = { slots: options.slots, channels, timing: TIMINGS[timing], seeds, ...roles };
     return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal, log, hookMs }, ports);
   }
 

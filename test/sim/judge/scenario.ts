@@ -26,11 +26,12 @@ const HISTORIES: readonly HistoryLimits[] = [
 ];
 
 export const profileOf = (seed: number): string =>
-  seed % 8 === 7 ? 'deploy' : ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
+  seed % 8 === 7 ? (seed % 16 === 7 ? 'deploy' : 'unlabelled') : ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
 
 export function makeJudgeScenario(seed: number, profile = profileOf(seed)): JudgeScenario {
   if (profile === 'progress') return makeProgressScenario(seed);
   if (profile === 'deploy') return makeDeployScenario(seed);
+  if (profile === 'unlabelled') return { ...makeDeployScenario(seed), isUnlabelled: true };
   const isChain = profile === 'chain';
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick([3, 3, 3, 4, 4, 5]);

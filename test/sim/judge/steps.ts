@@ -84,6 +84,8 @@ export interface JudgeScenario {
   readonly channels: readonly string[];
   /** Clients stay at the node that they reach first. */
   readonly relay: boolean;
+  /** Set if the platform gives its deployments no labels. */
+  readonly isUnlabelled?: boolean;
   /** A pattern and a group read the channels too. */
   readonly hasMany: boolean;
   /** Set if the group's workers stay away until its work has filled the memory. */

@@ -275,6 +275,15 @@ export class Membership {
     this.#endInput();
   }
 
+  /** Announces that this node begins or ceases to be a newcomer. */
+  setVersion(version: string, now: number): void {
+    if (this.#isStopped) return;
+    this.#beginInput(now);
+    this.#ownRecord.update({ version }, now, 'own decision');
+    this.#sendRecordToAll();
+    this.#endInput();
+  }
+
   /** Refutes the claims that this node has ignored while it was withdrawn. */
   refuteAll(now: number): void {
     if (this.#isStopped || this.#self.state === 'left') return;

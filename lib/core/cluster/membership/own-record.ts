@@ -40,15 +40,15 @@ export class OwnRecord {
     this.#view = view;
     this.#gossip = gossip;
     this.#ports = ports;
-    view.merge(this.#signed({ state: options.state, incarnation: 0 }), 0, 'started');
+    view.merge(this.#signed({ state: options.state, version: options.version, incarnation: 0 }), 0, 'started');
     this.entry = view.get(options.id) as MemberEntry;
   }
 
   /** Signs and gossips the next incarnation, even if `change` is empty. */
-  update(change: { state?: SignedState }, now: number, because: string): void {
-    const { state, generation, incarnation } = this.entry.record;
+  update(change: { state?: SignedState; version?: string }, now: number, because: string): void {
+    const { state, version, generation, incarnation } = this.entry.record;
     assert(generation === this.#options.generation, 'the own record comes from this process');
-    const record = this.#signed({ state, incarnation: incarnation + 1, ...change });
+    const record = this.#signed({ state, version, incarnation: incarnation + 1, ...change });
     this.#view.merge(record, now, because);
     this.#gossip.addRecord(record.id, now);
   }
@@ -99,9 +99,9 @@ export class OwnRecord {
     return isAuthentic;
   }
 
-  #signed(fields: { state: SignedState; incarnation: number }): MemberRecord {
-    const { id, key, generation, url, weight, zone, version, cluster } = this.#options;
-    const record = { id, key, generation, url, weight, zone, version, ...fields };
+  #signed(fields: { state: SignedState; version: string; incarnation: number }): MemberRecord {
+    const { id, key, generation, url, weight, zone, cluster } = this.#options;
+    const record = { id, key, generation, url, weight, zone, ...fields };
     return { ...record, signature: this.#keys.sign(signedBytes(cluster, record)) };
   }
 }

@@ -21,6 +21,34 @@ export function largeDeployments(members: readonly TableMember[]): ReadonlySet<N
   return [...byLabel.values()].filter(({ size }) => size * NODES_PER_MEMBER_MAX >= members.length);
 }
 
+/** The nodes that stay if a deploy without labels succeeds, and those that stay if it fails. An empty side keeps no copies. */
+export interface Sides {
+  readonly newer: ReadonlySet<NodeId>;
+  readonly older: ReadonlySet<NodeId>;
+}
+
+/**
+ * Without labels, no node can tell which newcomers came together. But every deployment that is large enough includes the newest
+ * sixth of the nodes. If deploys follow each other so closely that nearly all nodes are newcomers, the older half counts as old.
+ */
+export function sidesOf(members: readonly TableMember[]): Sides {
+  const oldestFirst = [...members].sort((a, b) => (a.newSince ?? 0) - (b.newSince ?? 0)).map(({ id }) => id);
+  const settled = members.filter(({ newSince }) => newSince === undefined).length;
+  const newcomers = members.length - settled;
+  if (newcomers === 0) return { newer: new Set(), older: new Set() };
+  const sixth = Math.ceil(members.length / NODES_PER_MEMBER_MAX);
+  return {
+    newer: new Set(newcomers >= sixth ? oldestFirst.slice(-sixth) : []),
+    older: new Set(oldestFirst.slice(0, settled >= sixth ? settled : Math.ceil(members.length / 2))),
+  };
+}
+
+/** The sets of nodes that each keep a copy of every slot, because all other nodes may die at once. */
+export function survivingSets(live: readonly TableMember[]): ReadonlySet<NodeId>[] {
+  const { newer, older } = sidesOf(live);
+  return [...largeDeployments(live), newer, older].filter(({ size }) => size > 0 && size < live.length);
+}
+
 /** The first node in the slot's order that `matches`, as an index of the members. There must be one. */
 export function firstInOrder(ranking: NodeRanking, slot: number, matches: (node: number) => boolean): number {
   return ranking.candidatePrefix(slot).find(matches) ?? ranking.wholeOrder(slot).find(matches)!;

@@ -11,7 +11,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { hash32, slotOf } from '../../../wire/slot.js';
 import { InvariantBroken } from '../../runtime/errors.js';
-import { firstInOrder, largeDeployments } from './deployments.js';
+import { firstInOrder, survivingSets } from './deployments.js';
 import { type Layout, LayoutCache } from './layout.js';
 import type { NodeRanking } from './node-ranking.js';
 import { finish, overSlots, type Steps } from './steps.js';
@@ -107,7 +107,7 @@ export class Table {
   readonly owners: Int16Array;
   /** `copies` indices for each slot: distinct live nodes, the owner first; padded with -1 if there are too few. */
   readonly holders: Int16Array;
-  /** The live nodes of each deployment that keeps a copy of every slot. Empty if all live nodes are in one deployment. */
+  /** The live nodes of each deployment that keeps a copy of every slot. Empty unless a deploy may be under way. */
   readonly deployments: readonly ReadonlySet<NodeId>[];
   /** For each slot, one index for each of `deployments`: its standby (deployments.ts), or -1 if it has a holder. */
   readonly standbys: Int16Array;
@@ -125,8 +125,7 @@ export class Table {
     this.#layout = layout;
     this.owners = new Int16Array(parameters.slots).fill(-1);
     this.holders = new Int16Array(parameters.slots * parameters.copies).fill(-1);
-    const live = members.filter((member) => member.live);
-    this.deployments = largeDeployments(live).filter(({ size }) => size < live.length);
+    this.deployments = survivingSets(members.filter((member) => member.live));
     this.standbys = new Int16Array(parameters.slots * this.deployments.length).fill(-1);
   }
 

@@ -10,6 +10,8 @@ export interface TableMember {
   readonly zone: string;
   /** The nodes that are replaced together share this label (deployments.ts). */
   readonly deployment?: string;
+  /** When the node started, if it is a newcomer (deployments.ts). */
+  readonly newSince?: number | undefined;
   /** False if it has failed, or if this node has only heard of it from others. It keeps its place in each slot's order. */
   readonly live: boolean;
 }
