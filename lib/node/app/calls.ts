@@ -251,19 +251,19 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Deletes a message on all nodes and on disk. Subscribers receive the event `deleted`. */
-  async deleteMessage(channel: string, id: string): Promise<void> {
+  deleteMessage(channel: string, id: string): Promise<void>;
+  async deleteMessage(channel: string, id: string, ...extra: unknown[]): Promise<void> {
+    refuseExtra(extra, 'deleteMessage takes only a channel and an id');
     // a caller without types may pass null, which means `ALL_MESSAGES`
     checkId(id);
     await this.#ready;
     await deleteMessages(this.context, channel, id);
   }
 
-  /** Deletes all messages and keys of the channel. */
+  /** Deletes all messages and keys of the channel. It refuses a second argument, such as the id of a message. */
   deleteHistory(channel: string): Promise<void>;
-  async deleteHistory(channel: string, id?: unknown): Promise<void> {
-    // only a warning, because a function that is used as a callback may be passed extra arguments
-    if (typeof id === 'string' && id !== channel)
-      console.warn('halod: %s', 'deleteHistory ignores an id, and deletes all messages; for one, call deleteMessage');
+  async deleteHistory(channel: string, ...extra: unknown[]): Promise<void> {
+    refuseExtra(extra, 'deleteHistory takes only a channel, and deletes all its messages; for one, call deleteMessage');
     await this.#ready;
     await deleteMessages(this.context, channel, ALL_MESSAGES);
   }
@@ -405,7 +405,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * Ends all connections of a user, on all nodes. The user's clients become `closed`, but a new client may connect at
    * once.
    */
-  async disconnect(user: string): Promise<RevocationResult> {
+  disconnect(user: string): Promise<RevocationResult>;
+  async disconnect(user: string, ...extra: unknown[]): Promise<RevocationResult> {
+    refuseExtra(extra, 'disconnect takes only a user, and ends all their connections; for one channel, call kick');
     await this.#ready;
     return this.context.revoker.disconnect(user);
   }
@@ -436,10 +438,22 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Makes tokens invalid on all nodes, and ends the connections that use them. */
-  async revoke(tokens: RevokeOptions): Promise<RevokeResult> {
+  revoke(tokens: RevokeOptions): Promise<RevokeResult>;
+  async revoke(tokens: RevokeOptions, ...extra: unknown[]): Promise<RevokeResult> {
+    refuseExtra(extra, 'revoke takes only one object, with id, user or before');
     await this.#ready;
     return this.context.revoker.revoke(tokens);
   }
+}
+
+/**
+ * For the calls that destroy something. Their caller expects a further argument to narrow the call, even if its variable
+ * happens to be undefined. Only the index and the collection that `forEach` and `map` pass mean nothing.
+ */
+function refuseExtra(extra: readonly unknown[], message: string): void {
+  const [, collection] = extra;
+  if (extra.length === 0 || (extra.length === 2 && (Array.isArray(collection) || collection instanceof Set))) return;
+  throw new HalodError('bad-request', message);
 }
 
 /** Checks the channel and the start of a subscription, and returns the start. */

@@ -12,14 +12,6 @@ function nextLogLine(t: ExecutionContext): Promise<string> {
   });
 }
 
-test.serial('deleteHistory with the id of a message names the right method', async (t) => {
-  const node = await startNode(t);
-  const line = nextLogLine(t);
-  const deleteHistory: (channel: string, id: string) => Promise<void> = node.deleteHistory.bind(node);
-  await deleteHistory('room', 'an id');
-  t.regex(await line, /call deleteMessage/);
-});
-
 test('editing an edit fails with the id of the original message', async (t) => {
   const node = await startNode(t);
   const { id } = await node.publish('room', 'helo');

@@ -5,6 +5,7 @@
 
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
+import { checkNames } from '../../../base/nearest.js';
 import { duration, YEAR } from '../../../config/kinds.js';
 import { readTime } from '../../../config/time.js';
 import { readValue } from '../../../config/values.js';
@@ -43,6 +44,8 @@ export interface RevokeResult extends RevocationResult {
   /** The time that the node understood as `before`, in ISO 8601, if the call had that option. If a future time is in force, it is that time. */
   readonly before?: string;
 }
+
+const REVOKE_OPTIONS = ['id', 'user', 'before'] as const;
 
 export interface RevokerPorts {
   core(): Core;
@@ -112,6 +115,7 @@ export class Revoker {
   }
 
   async kick(user: string, channel: string, options: KickOptions = {}): Promise<RevocationResult> {
+    checkOptions(options, ['for']);
     checkChannel(channel);
     if (channel === `@${readUser(user)}`) {
       throw new HalodError(
@@ -123,7 +127,9 @@ export class Revoker {
     return this.#revoke({ kind: 'kick', subject: user, channel, ...until });
   }
 
-  async revoke({ id, user, before }: RevokeOptions): Promise<RevokeResult> {
+  async revoke(tokens: RevokeOptions): Promise<RevokeResult> {
+    checkOptions(tokens, REVOKE_OPTIONS);
+    const { id, user, before } = tokens;
     if (id !== undefined) {
       if (user !== undefined || before !== undefined)
         throw new HalodError('bad-request', 'a token id cannot be combined with user or before');
@@ -133,6 +139,9 @@ export class Revoker {
     if (user === undefined && before === undefined) {
       throw new HalodError('bad-request', 'say which tokens to revoke: with id, user or before');
     }
+    const lost = REVOKE_OPTIONS.find((name) => name in tokens && tokens[name] === undefined);
+    if (lost !== undefined)
+      throw new HalodError('bad-request', `${lost} is undefined; to revoke more tokens, leave it out`);
     const subject = user === undefined ? ALL_USERS : readUser(user);
     if (before === undefined) return this.#revoke({ kind: 'user', subject });
     const time = readTime(before, 'before', Date.now());
@@ -165,6 +174,13 @@ export function describeLockout(user: string, until: number): string {
   const why = `until ${new Date(until).toISOString()}, because a revocation also covers tokens that are issued up to then`;
   if (user !== ALL_USERS) return `the user ${JSON.stringify(user)} is locked out ${why}`;
   return `all users are locked out ${why}; to end this, revoke again with the current time`;
+}
+
+/** An unknown option is refused, because its caller may expect it to narrow the call. */
+function checkOptions(options: unknown, known: readonly string[]): void {
+  if (typeof options !== 'object' || options === null)
+    throw new HalodError('bad-request', `the options must be an object with ${known.join(', ')}`);
+  checkNames('option', Object.keys(options), known);
 }
 
 function readUser(user: unknown): string {

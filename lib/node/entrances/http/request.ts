@@ -31,6 +31,14 @@ export function deletionFrom(rest: string | null, query: URLSearchParams): { cha
   return { channel: channelFrom(channel!, query), id: id === undefined ? null : decoded(id, 'id') };
 }
 
+/** A DELETE would ignore a body such as {"id":"a"}, and delete everything. @throws HalodError */
+export async function refuseBody(request: IncomingMessage, advice: string): Promise<void> {
+  const { headers } = request;
+  const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
+  if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(request)))
+    throw new HalodError('bad-request', `DELETE takes no body; ${advice}`);
+}
+
 function onlyValue(query: URLSearchParams, name: string): string | null {
   if (query.getAll(name).length > 1) throw new HalodError('bad-request', `this call takes only one ${name}`);
   return query.get(name);

@@ -55,10 +55,18 @@ export interface CallSpec {
   readonly answer: BodySpec;
   /** Only served at the admin port, if there is one. */
   readonly operator?: true;
+  /** The call refuses a query parameter that it would ignore, because its caller may expect that to narrow it. */
+  readonly destroys?: true;
 }
 
-/** Every call under /v1/ accepts these too. */
+/** Calls under /v1/ accept these too. */
 export const COMMON_QUERY: readonly QueryName[] = ['user', 'token', 'relay', 'age', 'halod', 'from'];
+const LIKE_FILTERS: readonly QueryName[] = ['user', 'age', 'from'];
+
+/** All query parameters of a call under /v1/. */
+export function queryOf({ query = [], destroys }: CallSpec): QueryName[] {
+  return [...query, ...COMMON_QUERY.filter((name) => !(destroys && LIKE_FILTERS.includes(name)))];
+}
 
 const BINARY = { media: ['application/octet-stream'] } as const;
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };
@@ -149,11 +157,13 @@ const CALLS_BY_PATH = {
   deleteHistory: {
     method: 'DELETE',
     path: '/v1/history/{channel}',
+    destroys: true,
     answer: DELETED,
   },
   deleteMessage: {
     method: 'DELETE',
     path: '/v1/history/{channel}/{id}',
+    destroys: true,
     answer: DELETED,
   },
   presence: {
@@ -307,6 +317,7 @@ const CALLS_BY_PATH = {
   deleteGroup: {
     method: 'DELETE',
     path: '/v1/groups/{name}',
+    destroys: true,
     answer: object({ name: TEXT }),
   },
   channels: {
@@ -420,6 +431,7 @@ const CALLS_BY_PATH = {
   disconnect: {
     method: 'POST',
     path: '/v1/disconnect',
+    destroys: true,
     body: object({ user: TEXT }),
     answer: REVOKED,
     operator: true,
@@ -427,6 +439,7 @@ const CALLS_BY_PATH = {
   kick: {
     method: 'POST',
     path: '/v1/kick',
+    destroys: true,
     body: object({
       user: TEXT,
       channel: TEXT,
@@ -441,6 +454,7 @@ const CALLS_BY_PATH = {
   revoke: {
     method: 'POST',
     path: '/v1/revoke',
+    destroys: true,
     body: object({
       'id?': described(TEXT, 'The `jti` of one token'),
       'user?': described(TEXT, 'The user whose tokens to revoke'),

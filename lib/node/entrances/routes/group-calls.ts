@@ -11,7 +11,7 @@ import { decoded } from '../../process/net/target.js';
 import { retryCursorFrom, settingsFrom } from '../../services/groups/fields.js';
 import type { GroupService } from '../../services/groups/group-service.js';
 import { workJsonOf } from '../../services/groups/work-messages.js';
-import { parseObject, readBody } from '../http/request.js';
+import { parseObject, readBody, refuseBody } from '../http/request.js';
 
 export interface GroupCallContext extends CoreAccess {
   readonly groups: GroupService;
@@ -41,7 +41,11 @@ export async function callGroups(
   const { rights } = access;
   const isAllowed = rights === undefined || rights.group.includes(name) || (isRead && rights.inspect.length > 0);
   if (!isAllowed) throw lacksRight(`the right group:${name.slice(0, LIMITS.groupNameBytesMax)}`);
-  if (method === 'DELETE') return groups.delete(name).then(() => JSON.stringify({ name }));
+  if (method === 'DELETE') {
+    await refuseBody(response.req, 'it deletes the whole group, with all its jobs');
+    await groups.delete(name);
+    return JSON.stringify({ name });
+  }
   if (isRead) return JSON.stringify(await groups.info(name));
   const fields = parseObject((await readBody(response.req)) || '{}');
   if (method === 'PUT') {

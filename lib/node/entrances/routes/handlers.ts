@@ -26,6 +26,7 @@ import {
   deletionFrom,
   isSet,
   readBody,
+  refuseBody,
 } from '../http/request.js';
 import { noSuchSocket, publishResultOf, sendError, sendJson } from '../http/respond.js';
 import { agedSince, passIntake, publishAs, type StoringContext } from '../pipeline/requests.js';
@@ -148,11 +149,7 @@ export async function state(call: Call, context: ChannelCallContext): Promise<vo
 /** Deletes the message whose id follows the channel, or the whole history. */
 export async function remove(call: Call, context: ChannelCallContext): Promise<void> {
   const { channel, id } = deletionFrom(call.rest, call.target.query);
-  // a body such as {"id":"a"} would be ignored, and the whole history deleted
-  const { headers } = call.request;
-  const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
-  if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
-    throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
+  await refuseBody(call.request, 'name the message in the URL');
   const { socket } = call.request;
   const deletion = deleteMessages(context, channel, id, socket);
   const { copies } = await (id === null

@@ -1,7 +1,7 @@
 /** `GET /v1/openapi.json`: the table of calls as OpenAPI 3.1. */
 import { VERSION } from '../../../base/version.js';
 import { CALL_TEXTS, INTRODUCTION } from './call-texts.js';
-import { type BodySpec, CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
+import { type BodySpec, CALLS, type CallName, type CallSpec, queryOf } from './calls.js';
 import { NAMED_SCHEMAS, QUERY, type QueryName, type Schema } from './schemas.js';
 
 export type OpenApiContent = Readonly<Record<string, { readonly schema: Schema }>>;
@@ -48,13 +48,13 @@ function contentOf(spec: BodySpec): OpenApiContent {
 
 function operationOf(operationId: CallName): Operation {
   const spec: CallSpec = CALLS[operationId];
-  const { path, query = [], headers = {}, body, status, answer } = spec;
+  const { path, headers = {}, body, status, answer } = spec;
   const { tag, summary, paragraphs } = CALL_TEXTS[operationId];
   const inPath = Array.from(
     path.matchAll(/\{(\w+)\}/g),
     ([, name]): OpenApiParameter => ({ name: name!, in: 'path', required: true, schema: { type: 'string' } }),
   );
-  const inQuery = path.startsWith('/v1/') ? [...query, ...COMMON_QUERY] : [];
+  const inQuery = path.startsWith('/v1/') ? queryOf(spec) : [];
   const inHeaders = Object.entries(headers).map(
     ([name, description]): OpenApiParameter => ({ name, in: 'header', description, schema: { type: 'string' } }),
   );

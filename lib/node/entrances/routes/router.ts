@@ -20,7 +20,7 @@ import type { BodyBudget } from '../pipeline/body-budget.js';
 import { type AdmissionContext, admitRequest } from '../pipeline/requests.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import type { WebSocketProtocol } from '../transports/websocket.js';
-import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
+import { CALLS, type CallName, type CallSpec, COMMON_QUERY, queryOf } from './calls.js';
 import { StaticFiles } from './files.js';
 import type { Call, PortParts, UnidentifiedCall } from './incoming-call.js';
 import { HELLO_ROUTES, type HttpRoute, isOpen, ROUTES, type RouteContext } from './routes.js';
@@ -131,16 +131,18 @@ export class Router {
       response.setHeader('allow', allowed);
       throw new HalodError('method-not-allowed', `${target.path} takes ${allowed}`);
     }
-    const { method, operator, path, query = [] }: CallSpec = CALLS[name];
+    const spec: CallSpec = CALLS[name];
+    const { operator, path, query = [] } = spec;
     if (operator && this.#scope === 'public') throw onlyAtAdminPort(path);
-    // a DELETE refuses every unknown parameter, because ignoring one could delete too much
-    const check = method === 'DELETE' ? checkNames : checkForTypos;
     // monitoring tools may add parameters of their own to other paths, such as /metrics
-    if (path.startsWith('/v1/')) check('query parameter', [...target.query.keys()], [...query, ...COMMON_QUERY]);
+    if (path.startsWith('/v1/'))
+      checkForTypos('query parameter', [...target.query.keys()], [...query, ...COMMON_QUERY]);
     const call = { request, response, target, rest, arrivedAt, port: this.#port };
     const route = routeOf(name, call);
     if (isOpen(route)) return route.handle(call, this.#context);
     const admitted = await this.#admit(call, route.allow);
+    // a caller without the right learns that first
+    if (spec.destroys) checkNames('query parameter', [...target.query.keys()], queryOf(spec));
     const { ofApps, ofClients } = this.#context.bodies;
     const bodies = admitted.access.grants.isApp ? ofApps : ofClients;
     // only a publish keeps its body in memory until it is answered, so other calls release their budget once the body is read
