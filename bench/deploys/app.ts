@@ -21,6 +21,7 @@ const halod = await createNode({
   server,
   channels,
   anonymous: ['room:*', 'answer:*'],
+  data: false,
   ...options,
   handleSignals: true,
 });

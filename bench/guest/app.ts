@@ -17,7 +17,8 @@ await once(server, 'listening');
 const before = { ms: performance.now(), cpu: process.cpuUsage(), bytes: process.memoryUsage.rss() };
 
 const library = await import(name);
-if (name === 'halod') await (await library.createNode({ server, anonymous: true })).publish('room', 'Hello');
+if (name === 'halod')
+  await (await library.createNode({ server, anonymous: true, data: false })).publish('room', 'Hello');
 else new library.Server(server).emit('room', 'Hello');
 
 const ms = performance.now() - before.ms;

@@ -1,7 +1,7 @@
 /** The servers of one run: on free loopback ports, in a temporary directory, stopped when the run ends. */
 import { createSocket } from 'node:dgram';
 import { type EventEmitter, once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -67,6 +67,11 @@ export function temporaryDirectory(): string {
 export function removeDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true });
   directories.delete(directory);
+}
+
+/** Whether a build has `--no-data` and `data: false`. Before 2.0, memory was the default. `release`: its folder, if it is not this one. */
+export function knowsNoData(release: string | undefined): boolean {
+  return release === undefined || existsSync(join(release, 'dist/lib/config/data.js'));
 }
 
 /** Passes the options in `BENCH_NODE_OPTIONS` to every server that runs on Node.js. */

@@ -41,7 +41,7 @@ const app = express().use(express.json());
 const server = app.listen(port, '127.0.0.1');
 // otherwise a request could meet a connection that is just being closed, which would look like a crash
 server.keepAliveTimeout = 0;
-const halod = await createNode({ server, anonymous: true, ...options });
+const halod = await createNode({ server, anonymous: true, data: false, ...options });
 
 app.get('/own', (_, res) => res.json(ownData.length));
 

@@ -20,7 +20,7 @@ interface Job {
 const CHUNK_MS = 100;
 
 exposeToParent(async (options: CreateNodeOptions): Promise<SoakNode> => {
-  const node = await createNode(options);
+  const node = await createNode({ data: false, ...options });
   await node.consume<Job>('jobs', { match: 'job:*' }, ({ data }) => node.publish(data.replyTo, data.result)).ready();
   return {
     url: () => node.url,

@@ -12,7 +12,12 @@ export interface StormAppSetup {
   readonly database: pg.ClientConfig;
   readonly queryMs: number;
   /** `module` is the URL of halod's entry point. */
-  readonly node?: { readonly module: string; readonly seeds: string[]; readonly deployment: string };
+  readonly node?: {
+    readonly module: string;
+    readonly seeds: string[];
+    readonly deployment: string;
+    readonly data?: false;
+  };
 }
 
 const POOL_SIZE = 10;

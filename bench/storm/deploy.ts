@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import pg from 'pg';
 import type { RunningProcess } from '../../lib/cli/start/processes.js';
-import { freePort, startServer } from '../harness/servers.js';
+import { freePort, knowsNoData, startServer } from '../harness/servers.js';
 import { sum } from '../harness/stats.js';
 import { PASSWORD, startPostgres } from '../sources/servers.js';
 import { until } from '../torture/harness/cluster.js';
@@ -47,11 +47,14 @@ function untilReady(url: string): Promise<boolean> {
 
 async function halodDeployments({ release }: SceneSetup, settings: AppSettings): Promise<Deployments> {
   const module = release ? pathToFileURL(join(release, 'dist/lib/bundled/halod.js')).href : 'halod';
+  const inMemory = knowsNoData(release) && { data: false as const };
   const oldPorts = await freePorts(INSTANCES);
   const start = async (deployment: string, ports: readonly number[]): Promise<Deployment> => {
     const seedsOf = (port: number) => (port === oldPorts[0] ? [] : [`127.0.0.1:${oldPorts[0]}`]);
     const servers = await Promise.all(
-      ports.map((port) => startApp({ ...settings, port, node: { module, deployment, seeds: seedsOf(port) } })),
+      ports.map((port) =>
+        startApp({ ...settings, port, node: { module, deployment, seeds: seedsOf(port), ...inMemory } }),
+      ),
     );
     const nodeUrls = ports.map((port) => `${urlOf(port)}/halod`);
     await Promise.all(nodeUrls.map(untilReady));

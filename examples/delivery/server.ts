@@ -29,6 +29,7 @@ async function startNode(port = '0'): Promise<void> {
     path('../../lib/cli/main.js'),
     'start',
     '--json',
+    '--no-data',
     '--port',
     port,
     ...nodes.flatMap(({ url }) => ['--seed', url]),

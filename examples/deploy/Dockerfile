@@ -19,6 +19,7 @@ RUN ln -s ../lib/node_modules/halod/dist/lib/cli/main.js /usr/local/bin/halod &&
 USER 1000:1000
 VOLUME /data
 EXPOSE 7400
+# To keep everything in memory, set HALOD_DATA=false.
 ENV NODE_ENV=production HALOD_HOST=:: HALOD_DATA=/data
 # On SIGTERM, which `docker stop` sends, the node hands over slots and clients. Allow 75 s for it: docker stop --time 75.
 STOPSIGNAL SIGTERM

@@ -25,7 +25,7 @@ test('halod dev refuses an address that other machines can reach', async (t) => 
 });
 
 test('with only an API key, halod start lets visitors read just the public channels', async (t) => {
-  const flags = ['--api-key', 'the key of this test', '--anonymous', 'news:*', '--anonymous', '1'];
+  const flags = ['--api-key', 'the key of this test', '--anonymous', 'news:*', '--anonymous', '1', '--no-data'];
   const node = await startWith(t, nodeCommand([...flags, '--port', String(await freePort())]));
   const statusOf = async (name: string) => (await call(node, `/v1/history/${name}?user=alice`)).status;
   t.deepEqual(await Promise.all(['news:1', '1', 'room', '@alice'].map(statusOf)), [200, 200, 403, 403]);

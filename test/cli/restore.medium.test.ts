@@ -173,8 +173,15 @@ test('the command to add a node repeats all that decides what is kept, and no se
       'start',
     ),
     `halod start --port 7401 --seed '[::1]:7400' --history 5000 --history-age 7d --channels '{"it'\\''s:*":{"history":7}}' ` +
-      "--history-memory 512MiB --data '/no/such folder-2' --fsync always",
+      "--history-memory 512MiB --fsync always --data '/no/such folder-2'",
   );
+});
+
+test('the command to add a node keeps it in memory, or leaves it its own default directory', (t) => {
+  const commandFor = (data?: false): string =>
+    addOneCommand(completeOptions({ apiKey: 'k'.repeat(32), data }, 'start'), 'http://127.0.0.1:7400', 'start');
+  t.notRegex(commandFor(), /data/);
+  t.regex(commandFor(false), / --no-data$/);
 });
 
 test('the other options that a new node needs are named without their values', (t) => {

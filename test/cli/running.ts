@@ -26,12 +26,14 @@ interface RunOptions {
   /** Standard input is not closed after `input`. */
   readonly staysOpen?: true;
   readonly environment?: Record<string, string>;
+  readonly cwd?: string;
 }
 
 export function start(args: readonly string[], options: RunOptions = {}): Running {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('HALOD_'));
   const child = spawn(process.execPath, [MAIN, ...args], {
     env: { ...Object.fromEntries(inherited), NO_COLOR: '1', ...options.environment },
+    cwd: options.cwd,
   });
   child.stdin[options.staysOpen ? 'write' : 'end'](options.input ?? '');
   let wake = (): void => {};

@@ -223,7 +223,7 @@ for (const { page, words } of commands)
     }
     const tryWith = (flags: string[][]): Promise<string[] | null> => {
       const start: Start = async () => {
-        const command = nodeCommand([...flags.flat(), '--port', String(port)]);
+        const command = nodeCommand(['--no-data', ...flags.flat(), '--port', String(port)]);
         const node = await startNodeProcess(command, { readyTimeoutMs: PATIENCE_MS });
         return () => {
           node.kill('SIGTERM');

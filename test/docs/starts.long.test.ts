@@ -66,7 +66,8 @@ for (const { page, words } of commands)
       await writeFile(join(folder, word), `${SECRET}${flag}`);
     }
     // not port 0, on which a node may do without what it needs elsewhere
-    const command = nodeCommand([...args.slice(1), '--port', String(await freePort())]).with(2, args[0]!);
+    const data = args[0] === 'start' ? ['--data', join(folder, 'instead-of-the-default')] : [];
+    const command = nodeCommand([...data, ...args.slice(1), '--port', String(await freePort())]).with(2, args[0]!);
     const node = await startNodeProcess(command, { readyTimeoutMs: PATIENCE_MS });
     t.teardown(() => node.kill('SIGKILL'));
     const headers = words.includes('--api-key-file') ? { authorization: `Bearer ${SECRET}--api-key-file` } : {};

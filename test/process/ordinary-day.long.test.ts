@@ -14,7 +14,7 @@ const WITH_KEY = { authorization: `Bearer ${KEY}` };
 
 const KINDS = {
   'embedded nodes': { args: [APP], path: '/halod' },
-  'nodes of halod start': { args: [MAIN, 'start', '--port'], path: '' },
+  'nodes of halod start': { args: [MAIN, 'start', '--no-data', '--port'], path: '' },
 };
 
 function startInstance(t: ExecutionContext, args: readonly string[], port: number, seeds: readonly number[]) {

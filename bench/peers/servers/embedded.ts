@@ -9,6 +9,7 @@ const server = createServer(express());
 await createNode({
   server,
   path: '/halod',
+  data: false,
   seeds: port === seedPort ? [] : [`127.0.0.1:${seedPort}`],
   apiKey: API_KEY,
   authenticate: ({ url }) => ({ user: new URL(url!, 'http://app').searchParams.get('user') ?? 'app' }),

@@ -1,7 +1,7 @@
 /** One node of a run: a process of the normal `halod start`, at its place in the run's network. */
 import { join } from 'node:path';
 import { type Exit, type NodeProcess, nodeCommand, startNodeProcess } from '../../../lib/cli/start/processes.js';
-import { serverEnvironment } from '../../harness/servers.js';
+import { knowsNoData, serverEnvironment } from '../../harness/servers.js';
 import type { Place } from './network.js';
 
 const LOG_LINES_KEPT = 200;
@@ -44,12 +44,14 @@ export class TortureNode {
   static async start(settings: NodeSettings): Promise<TortureNode> {
     const { place, options, release, isVerbose = true } = settings;
     const main = release === undefined ? undefined : join(release, 'dist/lib/cli/main.js');
+    const inMemory = options.includes('--data') || !knowsNoData(release) ? [] : ['--no-data'];
+    const command = nodeCommand([...place.options, ...options, ...inMemory], main);
     const log: string[] = [];
     const onLog = (line: string) => {
       if (log.push(line) > LOG_LINES_KEPT) log.shift();
       settings.onLog?.(place.name, line);
     };
-    const process = await startNodeProcess([...place.prefix, ...nodeCommand([...place.options, ...options], main)], {
+    const process = await startNodeProcess([...place.prefix, ...command], {
       environment: { ...serverEnvironment(), ...(isVerbose ? { HALOD_LOG: '*' } : {}), ...settings.environment },
       readyTimeoutMs: READY_TIMEOUT_MS,
       onLog,
