@@ -89,7 +89,7 @@ export class ConnectionManager {
     if (wasReady) return this.#onNodeChange(c, m);
     this.#previous = c;
     this.#patientUntil = 0;
-    this.#nodeSelector.setFallbacks(m.next);
+    this.#nodeSelector.setFallbacks(m.next, c.url);
     this.#nodeSelector.allow(c.url);
     this.#core.onReady(c, m.user);
     if (c === this.main) this.#onMainReady(c, now);
@@ -99,7 +99,8 @@ export class ConnectionManager {
   /** Handles a second `connected`, which over HTTP names the node that serves the stream. */
   #onNodeChange(c: Connection, m: ServerMessageOf<'connected'>): void {
     if (c !== this.main) return;
-    this.#nodeSelector.setFallbacks(m.next);
+    // a node without peers was not reached by a redirect, and its own URL may be a private one behind a proxy
+    this.#nodeSelector.setFallbacks(m.next, m.next[0] && c.nodeUrl);
     if (this.state.state !== 'connected' || this.state.node === m.node) return;
     this.#setState({ state: 'connected', reason: 'served by the owner', url: c.nodeUrl, node: c.node });
   }

@@ -1,6 +1,6 @@
 /**
  * Decides where a client connects next, and when: first to the nodes that its previous node recommended, then to the configured
- * addresses in turn.
+ * addresses in turn, and then to the previous node itself, which may be the only one that comes back.
  */
 import { ARRIVALS_PER_SERVED, TIMEOUTS } from '../../base/timeouts.js';
 import { backoffMs } from './backoff.js';
@@ -26,7 +26,8 @@ export class NodeSelector {
   readonly #random: ClientRandom;
   /** The configured addresses, starting at a random one, so that clients with the same list spread over the nodes. */
   readonly #configured: readonly string[];
-  #fallbacks: readonly string[] = [];
+  #hasFallbacks = false;
+  #lastUrl = '';
   /** The addresses that `pick` tries in turn, now at `#index`. */
   #urls: readonly string[];
   #index = 0;
@@ -43,9 +44,12 @@ export class NodeSelector {
     this.#urls = this.#configured;
   }
 
-  /** The URLs that the node recommends in case it dies. */
-  setFallbacks(next: readonly string[]): void {
-    this.#fallbacks = next.slice(0, FALLBACKS_MAX);
+  /** `next`: the URLs that the node recommends in case it dies. `lastUrl`: where the client has reached that node. */
+  setFallbacks(next: readonly string[], lastUrl = this.#lastUrl): void {
+    this.#hasFallbacks = next.length > 0;
+    this.#lastUrl = lastUrl;
+    this.#urls = [...new Set([...next.slice(0, FALLBACKS_MAX), ...this.#configured, lastUrl])];
+    this.#index = 0;
   }
 
   pick(now: number): string {
@@ -57,7 +61,7 @@ export class NodeSelector {
   }
 
   findAlternative(now: number): string | undefined {
-    return [...this.#fallbacks, ...this.#configured].find((url) => !this.avoids(url, now));
+    return this.#urls.find((url) => !this.avoids(url, now));
   }
 
   /** A configured address other than `url`; if there is none, `url` itself, because a load balancer may choose another node. */
@@ -75,16 +79,15 @@ export class NodeSelector {
    */
   backoffAfterLoss(wasStable: boolean, spreadMs: number, isNodeGone: boolean): number {
     if (wasStable) this.#tries = 0;
-    this.#urls = [...new Set([...this.#fallbacks, ...this.#configured])];
     this.#index = 0;
     // if the connection was stable and other nodes are known, spreading is enough
-    const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#nextBackoffMs(isNodeGone);
+    const minMs = wasStable && this.#hasFallbacks ? 0 : this.#nextBackoffMs(isNodeGone);
     return Math.max(this.#random.next() * spreadMs, minMs);
   }
 
   /** After the loss of a ready connection: for how long the client should not give up on a socket that is slow to open. */
   patienceMs(spreadMs: number, wasSilent: boolean): number {
-    const isDirect = this.#fallbacks.length > 0;
+    const isDirect = this.#hasFallbacks;
     // a load balancer takes a while to notice that a node hangs
     if (wasSilent && !isDirect) return 0;
     const capMs = isDirect ? PATIENCE.directMs + ARRIVALS_PER_SERVED * spreadMs : PATIENCE.balancedMs;

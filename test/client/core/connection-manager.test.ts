@@ -51,6 +51,66 @@ test("`connect` resumes the user's own channel, without a `subscribe`", (t) => {
   t.deepEqual(s.seen, ['m1']);
 });
 
+/** The addresses that the client tries in a minute in which no node answers. */
+function addressesTried(s: ScriptedClient): string[] {
+  const tried = new Set<string>();
+  for (let seconds = 0, seen = s.connections.length; seconds < 60; seconds++) {
+    s.advance(1_000);
+    if (s.connections.length === seen) continue;
+    seen = s.connections.length;
+    tried.add(s.newestConnection.url);
+    s.lose(s.newestConnection);
+  }
+  return [...tried].sort();
+}
+
+/** The configured node a dies, and the client continues at b. */
+function failOverToB(): ScriptedClient {
+  const s = new ScriptedClient().start();
+  s.lose(s.accept({ next: ['http://b'] }));
+  s.advance(RECONNECT_MS);
+  s.accept({ next: ['http://a'] });
+  s.receive(s.newestConnection, { type: 'next', next: [], spreadMs: 0 });
+  return s;
+}
+
+test('a client keeps trying the node that it was last on, although no node recommends it', (t) => {
+  const s = failOverToB();
+  s.lose(s.newestConnection);
+  t.deepEqual(addressesTried(s), ['http://a', 'http://b']);
+});
+
+test('a client keeps trying its last node after that has sent it to a dead one', (t) => {
+  const redirected = failOverToB();
+  redirected.receive(redirected.newestConnection, { type: 'redirect', url: 'http://c', reason: 'home' });
+  redirected.lose(redirected.newestConnection);
+  t.deepEqual(addressesTried(redirected), ['http://a', 'http://b']);
+
+  const moved = failOverToB();
+  const old = moved.newestConnection;
+  moved.receive(old, { type: 'move', url: 'http://c', afterMs: 0, deadlineMs: 5_000 });
+  moved.advance(1);
+  moved.lose(old);
+  moved.lose(moved.newestConnection);
+  t.deepEqual(addressesTried(moved), ['http://a', 'http://b']);
+});
+
+test('over HTTP, the last node is the one that has served the stream, also after it has lost its peers', (t) => {
+  const s = new ScriptedClient().start();
+  const connection = s.accept({ node: '' });
+  for (const next of [['http://a'], []]) s.accept({ node: 'b', url: 'http://b', next }, connection);
+  s.lose(connection);
+  t.deepEqual(addressesTried(s), ['http://a', 'http://b']);
+});
+
+test('a client never tries the private address of a single node behind a proxy', (t) => {
+  const s = new ScriptedClient().start();
+  const connection = s.accept({ node: '', url: 'http://private' });
+  s.accept({ url: 'http://private' }, connection);
+  s.lose(connection);
+  t.deepEqual(addressesTried(s), ['http://a']);
+});
+
 test('follows a redirect immediately', (t) => {
   const s = new ScriptedClient({ user: 'alice' }).start();
   s.core.onOpen(s.newestConnection.id, s.now);
