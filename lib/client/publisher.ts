@@ -15,7 +15,7 @@ import type {
 } from '../wire/channel-types.js';
 import { checkKeyOptions } from '../wire/client/key-fields.js';
 import type { PublishedResult, PublishOutcome } from '../wire/messages.js';
-import { checkChannel, checkUser } from '../wire/names.js';
+import { CHUNK_ID_PREFIX, checkChannel, checkUser } from '../wire/names.js';
 import { ChannelWriter, type WritableOptions, type WriterLink } from '../writer/channel-writer.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
 import {
@@ -156,15 +156,15 @@ export class Publisher {
     this.#send(message, done, this.#core.sender.messageSize);
   }
 
-  #send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void, messageSize: number): void {
+  #send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void, messageSize: number, ownId?: string): void {
     // a typo in a field about keys, such as `ifabsent`, throws; any other only warns
     checkKeyOptions(message, FIELD_NAMES);
     checkOptions(message, FIELD_NAMES);
     let item = itemOf(message.channel, message.data, message, messageSize);
     // nodes track sequence numbers for each user, so a message on behalf of a user is deduplicated by an id instead
     if (message.as !== undefined)
-      item = { ...item, as: message.as, id: item.id ?? this.#runtime.ports.random.name(ID_BYTES) };
-    this.#runtime.run((now) => this.#core.publish(item, done, now));
+      item = { ...item, as: message.as, id: item.id ?? ownId ?? this.#runtime.ports.random.name(ID_BYTES) };
+    this.#runtime.run((now) => this.#core.publish(item, done, now, ownId));
   }
 
   /**
@@ -191,7 +191,7 @@ export class Publisher {
         // uses `send` instead of `publish`, because an invalid chunk has to throw before the next one is sent
         let done!: (outcome: PublishOutcome) => void;
         const answered = new Promise<PublishOutcome>((resolve) => (done = resolve));
-        this.#send({ channel, data, as }, done, bytesMax);
+        this.#send({ channel, data, as }, done, bytesMax, CHUNK_ID_PREFIX + this.#runtime.ports.random.name(ID_BYTES));
         return answered.then((outcome) => {
           if ('error' in outcome) throw new HalodError(outcome.error.code, outcome.error.message);
         });

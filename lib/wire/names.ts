@@ -9,6 +9,12 @@ import { PUBLIC_LIMITS } from '../base/public-limits.js';
 /** The random name under which a publisher numbers its messages. It is written into JSON without escaping. */
 export const PUBLISHER_NAME = /^[A-Za-z0-9_-]{8,32}$/;
 
+/**
+ * An id that begins with this marks a chunk of a stream, whose channel is limited by bytes instead of by a count. A
+ * tagged field would not do, because nodes of 1.0.0 take an entry with tags and without a key for an edit.
+ */
+export const CHUNK_ID_PREFIX = '~chunk:';
+
 /** All characters except control characters and lone surrogates. With the flag `u`, a surrogate pair is one character. */
 const PRINTABLE = /^[ -~\xa0-\ud7ff\ue000-\u{10ffff}]+$/u;
 

@@ -131,7 +131,7 @@ test.serial(
   'if a server missed events that are no longer kept, its clients reconnect and learn that they missed some',
   async (t) => {
     const subscriptions: AppSubscription[] = [];
-    const { servers, urls } = await start(t, RECOVERY, { history: 10 }, (node) => {
+    const { servers, urls } = await start(t, RECOVERY, { channels: { '#socket.io#*': { history: 10 } } }, (node) => {
       const { subscribe } = node;
       node.subscribe = <D>(...args: Parameters<typeof subscribe>) => {
         const subscription = subscribe.apply(node, args) as AppSubscription<D>;

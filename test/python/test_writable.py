@@ -24,6 +24,14 @@ def test_chunks_of_any_size_arrive_in_order_although_a_node_is_gone(url, dead_ur
         answer.write("late")
 
 
+def test_a_long_stream_keeps_its_start(client):
+    # unlike texts, numbers are not joined
+    with client.writable("answer") as answer:
+        for number in range(1_100):
+            answer.write(number)
+    assert data(client.history("answer", after="start", limit=2)) == [0, 1]
+
+
 def test_an_exception_or_a_refused_chunk_fails_the_stream(client):
     with pytest.raises(OSError, match="no model"), client.writable("a") as answer:
         answer.write("Hello")

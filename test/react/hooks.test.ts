@@ -30,6 +30,17 @@ function Answer({ channel }: { readonly channel: string | null }): ReactNode {
 
 const answer = (channel: string | null): ReactNode => createElement(Answer, { channel });
 
+test.serial('a component that comes after a long stream shows all of it', async (t) => {
+  const room = await open(t, null, 0, { authorize: () => true });
+  const tokens = Array.from({ length: 2_000 }, (_, i) => `w${i} `);
+  const writer = room.node.writable('long').getWriter();
+  for (const token of tokens) await writer.write(token);
+  await writer.close();
+  await room.show(answer('long'));
+  await untilShows(t, room, `done ${tokens.join('')}`);
+  t.is(stream.gap, undefined);
+});
+
 test.serial('a stream shows its text and how it has ended, also to a component that comes later', async (t) => {
   const room = await open(t, null, 0, { authorize: () => true });
   const endings: Record<string, (writer: Pick<WritableStreamDefaultWriter, 'close' | 'abort'>) => Promise<unknown>> = {

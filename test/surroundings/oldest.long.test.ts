@@ -132,9 +132,8 @@ testWithOldest('Socket.IO 4.0 sends events and requests to other servers', async
 for (const name of ['resumable-stream', 'resumable-stream-newest']) {
   testWithOldest(`${name} resumes a stream at another server, and does not run a finished one again`, async (t) => {
     const { createResumableStreamContext } = requireOldest(`${name}/generic`);
-    // as the manual advises, the mark that a stream is done outlasts other history
-    const channels = { '#resumable-stream:rs:sentinel:*': { historyAge: '1d' } };
-    const nodes = await startCluster(t, 2, { historyAgeMs: 1_000, channels });
+    // the mark that a stream is done must outlast other history
+    const nodes = await startCluster(t, 2, { historyAgeMs: 1_000 });
     const finished: Promise<unknown>[] = [];
     const [first, second] = nodes.map((node) =>
       createResumableStreamContext({

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import secrets
 import time
 from base64 import b64encode
 from collections import deque
@@ -24,6 +25,8 @@ _CHUNK_LENGTH_MAX = 48_000
 # With more chunks waiting, `write` waits too, which slows the source down to the rate at which they are stored.
 _WAITING_MAX = 64
 _REASON_LENGTH_MAX = 10_000
+# Such an id makes the nodes limit the channel by bytes, so that a long stream keeps its start.
+_CHUNK_ID_PREFIX = "~chunk:"
 # Any other error of a heartbeat may be temporary, or come from a node that is too old for heartbeats.
 _FINAL_ERRORS = ("ended", "aborted", "forbidden", "unauthorized")
 
@@ -108,6 +111,7 @@ class ChannelWriter:
 
     async def _send(self, chunk: Any) -> None:
         fields = {"data": b64encode(chunk).decode(), "encoding": "base64"} if isinstance(chunk, bytes) else {"data": chunk}
+        fields["id"] = _CHUNK_ID_PREFIX + secrets.token_urlsafe(8)
         try:
             await publish_message(self._nodes, {**self._fields, **fields}, _PATIENCE_S)
         except HalodError as error:

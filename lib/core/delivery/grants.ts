@@ -4,7 +4,7 @@ import { HalodError } from '../../base/errors.js';
 import { ANONYMOUS } from '../../wire/entry/entry.js';
 import { isEnd } from '../../wire/message-kind.js';
 import type { PublishItem } from '../../wire/messages.js';
-import { checkUser, SOURCE_PREFIX } from '../../wire/names.js';
+import { CHUNK_ID_PREFIX, checkUser, SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
 import type { LoginGrant } from '../host/ports.js';
 
@@ -97,6 +97,15 @@ export function senderOf({ as }: PublishItem, user: string, grants: Grants): str
   checkUser(as);
   if (mayPublish(grants, '', `@${as}`)) return as;
   throw new HalodError('forbidden', `to publish on behalf of a user, this key needs the right publish:@${as}`);
+}
+
+/** A chunk raises the retention of its channel, which is not for a client to decide. @throws HalodError `forbidden` */
+export function checkMayWriteChunk({ id }: PublishItem, { isApp }: Grants): void {
+  if (!isApp && id?.startsWith(CHUNK_ID_PREFIX))
+    throw new HalodError(
+      'forbidden',
+      `only an app, with the API key, may use an id that begins with ${CHUNK_ID_PREFIX}`,
+    );
 }
 
 /** Ending a channel closes it for everyone, so a client may do that only to stop a `writable`. @throws HalodError `forbidden` */

@@ -2,8 +2,9 @@
 import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
+import { CHUNK_ID_PREFIX } from '../../wire/names.js';
 import type { WriterLink } from '../../writer/channel-writer.js';
-import { draftOf, type PublishContext, publish, publishNumbered } from '../services/publish.js';
+import { draftOf, ID_BYTES, type PublishContext, publish, publishNumbered } from '../services/publish.js';
 import { recordHeartbeat, removeWriter } from '../services/streams/writers.js';
 
 const PUBLISHER_NAME_BYTES = 12;
@@ -42,7 +43,8 @@ export class AppWriterLink implements WriterLink {
 
   append(chunk: unknown, bytesMax = this.#context.options.messageSize): Promise<unknown> {
     // validate the chunk before numbering it, because later chunks would wait in vain for a skipped number
-    const draft = draftOf(this.#channel, chunk, { as: this.#as }, bytesMax);
+    const id = CHUNK_ID_PREFIX + this.#context.random.name(ID_BYTES);
+    const draft = draftOf(this.#channel, chunk, { as: this.#as, id }, bytesMax);
     const now = this.#context.now();
     // after a long pause the owner may have dropped the producer state, so start a new sequence under a new publisher name
     if (

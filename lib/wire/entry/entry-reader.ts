@@ -6,7 +6,7 @@ import type { LogId, Slot } from '../ids.js';
 import { isData } from '../json.js';
 import { isEnd, MESSAGE_KINDS, type MessageKind } from '../message-kind.js';
 import type { Data } from '../messages.js';
-import { isLongerThan } from '../names.js';
+import { CHUNK_ID_PREFIX, isLongerThan } from '../names.js';
 import { TAGGED_FIELDS, type TaggedFields } from '../tagged-fields.js';
 import { ANONYMOUS, type Entry, messageIdOf, type NewMessage, withoutData } from './entry.js';
 import { BACK_AT, createEntry, NO_PLACE, PLACE_BYTES, STAMPS_PER_MS, TAG_FOLLOWS } from './entry-bytes.js';
@@ -246,6 +246,15 @@ export class EntryReader implements EntryBytes {
   get isEndWithoutContent(): boolean {
     const { kind } = this;
     return kind === 'failure' || (kind === 'end' && this.data === 'null');
+  }
+
+  /** Whether it is a chunk of a stream. It stays one when it is deleted. */
+  get isChunk(): boolean {
+    const { length } = CHUNK_ID_PREFIX;
+    if (!this.hasExplicitId || this.#buffer[this.idAt]! < length) return false;
+    for (let i = 0; i < length; i++)
+      if (this.#buffer[this.idAt + 1 + i] !== CHUNK_ID_PREFIX.charCodeAt(i)) return false;
+    return true;
   }
 
   get isDeletion(): boolean {

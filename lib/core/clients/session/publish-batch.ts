@@ -5,7 +5,7 @@ import type { AppendResult } from '../../../wire/entry/entry.js';
 import type { PublishItem, PublishOutcome } from '../../../wire/messages.js';
 import { checkChannel, checkId } from '../../../wire/names.js';
 import { taggedFieldsOf } from '../../../wire/tagged-fields.js';
-import { checkMayEnd, type Grants, senderOf } from '../../delivery/grants.js';
+import { checkMayEnd, checkMayWriteChunk, type Grants, senderOf } from '../../delivery/grants.js';
 import type { AppendRequest } from '../../log/append.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { publishForbidden } from '../access/refusal-reason.js';
@@ -64,6 +64,7 @@ class Batch {
       if (item.id !== undefined) checkId(item.id);
       if (!ports.mayPublish(item.channel)) throw publishForbidden(ports, item.channel);
       checkMayEnd(item, ports.grants);
+      checkMayWriteChunk(item, ports.grants);
       ports.publish(this.#requestOf(index, item, now), now);
     } catch (error) {
       this.#set(index, { error: ports.refusalOf(error).toBody() });

@@ -69,7 +69,7 @@ export class LimitChanges {
     if (store.channelCount === 0) return;
     if (others.hasUnknown || others.rules.length > 0)
       for (const channel of store.activeChannels())
-        channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name)));
+        channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name, channel.isStream)));
     this.#beginShortening(budget);
   }
 
@@ -136,10 +136,11 @@ export class LimitChanges {
       this.#hasChanged = false;
       for (const channel of store.activeChannels()) {
         // the channel keeps its old limits until it is within the new ones, so that nothing else trims it uncounted
-        const limits = store.limits.of(channel.name);
-        while (!this.#hasChanged && this.#removeFirstIfOver(channel, limits)) yield COST.item;
+        // the limits are looked up at each step, because the channel may become a stream between two slices
+        const limits = (): KeptLimits => store.limits.of(channel.name, channel.isStream);
+        while (!this.#hasChanged && this.#removeFirstIfOver(channel, limits())) yield COST.item;
         if (this.#hasChanged) break;
-        channel.setLimits(limits);
+        channel.setLimits(limits());
         store.updateOverLimit(channel);
         yield COST.check;
       }

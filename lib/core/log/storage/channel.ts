@@ -92,6 +92,7 @@ export class Channel {
   #storedAgain = NO_GROUPS;
   #duplicates = 0;
   #edits = 0;
+  #chunks = 0;
   /** Of the deletions that are held, the newest for each id; null if there are none. */
   #deletions: Map<Deletion['id'], Deletion> | null = null;
   #ids: IdIndex | null = null;
@@ -247,6 +248,11 @@ export class Channel {
 
   get hasEdits(): boolean {
     return this.#edits > 0;
+  }
+
+  /** It holds a chunk of a stream. This follows from the entries alone, so copies and restarted nodes agree on it. */
+  get isStream(): boolean {
+    return this.#chunks > 0;
   }
 
   get hasDeletions(): boolean {
@@ -407,6 +413,7 @@ export class Channel {
     this.#bytes += length;
     part.add(s, entry.previous);
     if (entry.isEdit) this.#edits++;
+    if (entry.isChunk) this.#chunks++;
     if (entry.isMessage) this.#messages++;
     if (stamp > this.#lastStamp) {
       this.#countInWindow(stamp);
@@ -447,6 +454,7 @@ export class Channel {
     const { s, stamp, length, isDuplicate, isMessage } = entry;
     assert(this.length > 0 && this.#bytes >= length, 'a channel holds the entry that is removed from it');
     if (this.#edits > 0 && entry.isEdit) this.#edits--;
+    if (this.#chunks > 0 && entry.isChunk) this.#chunks--;
     this.#removalReason = reason;
     const address = this.#addresses[this.#start++]!;
     this.#bytes -= length;

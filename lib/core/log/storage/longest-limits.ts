@@ -8,7 +8,7 @@ import type { RetentionRule } from '../../../wire/peer/announcement.js';
 import { matches } from '../../../wire/wildcards.js';
 import { assert } from '../../runtime/errors.js';
 import { type ChannelsOptions, type HistoryLimits, historyLimitsOf, longestAgeMs } from '../options.js';
-import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from './dead-letter-limits.js';
+import { builtInLimitsOf, replacesBuiltInLimits, streamLimitsOf } from './built-in-limits.js';
 
 /**
  * While the limits of some members are unknown, this node guesses: it multiplies the known limits by the first factor, and so keeps
@@ -58,8 +58,8 @@ export class LongestLimits {
     this.#shared.clear();
   }
 
-  of(channel: string): KeptLimits {
-    const known = this.knownOf(channel);
+  of(channel: string, isStream = false): KeptLimits {
+    const known = this.knownOf(channel, isStream);
     const { messages, bytes, ageMs } = known;
     const key = known === this.#options.history ? known : `${messages} ${bytes} ${ageMs}`;
     let limits = this.#shared.get(key);
@@ -74,15 +74,14 @@ export class LongestLimits {
   }
 
   /** The longest limits that any member is known to have for the channel, without the guess for unknown ones. */
-  knownOf(channel: string): HistoryLimits {
-    const others = this.#rulesOf(channel);
-    const keepsDeadLetters =
-      hasDeadLetterLimits(channel) &&
-      [settingOf(this.#options.rules, channel, 'pattern'), ...others.map(({ pattern }) => pattern)].some((pattern) =>
-        hasDeadLetterLimits(channel, pattern),
-      );
+  knownOf(channel: string, isStream = false): HistoryLimits {
+    const longer: HistoryLimits[] = this.#rulesOf(channel);
+    const builtIn = builtInLimitsOf(channel);
+    if (builtIn !== undefined && this.#patternsOf(channel).some((pattern) => !replacesBuiltInLimits(pattern)))
+      longer.push(builtIn);
+    if (isStream) longer.push(...this.#streamLimitsOf(channel));
     let limits = historyLimitsOf(this.#options, channel);
-    for (const { messages, bytes, ageMs } of keepsDeadLetters ? [...others, DEAD_LETTER_LIMITS] : others)
+    for (const { messages, bytes, ageMs } of longer)
       limits = {
         messages: Math.max(limits.messages, messages),
         bytes: Math.max(limits.bytes, bytes),
@@ -102,9 +101,26 @@ export class LongestLimits {
     return this.#shortestKeptMs;
   }
 
-  /** How long any channel keeps a message, at most, apart from dead letters. */
+  /** How long any channel keeps a message, at most, apart from those with built-in limits. */
   get longestAgeMs(): number {
     return this.#others.rules.flat().reduce((ms, { ageMs }) => Math.max(ms, ageMs), longestAgeMs(this.#options));
+  }
+
+  /** The pattern of each member's narrowest rule for the channel. */
+  #patternsOf(channel: string): string[] {
+    const own = settingOf(this.#options.rules, channel, 'pattern') ?? '*';
+    return [own, ...this.#rulesOf(channel).map(({ pattern }) => pattern)];
+  }
+
+  /** What each member keeps of a stream. Of other members, a limit counts as set by a rule if it is not their default. */
+  #streamLimitsOf(channel: string): HistoryLimits[] {
+    const { rules } = this.#options;
+    const own = streamLimitsOf((limit) => settingOf(rules, channel, limit) !== undefined);
+    const defaults = this.#others.rules.map((ofMember) => ofMember.at(-1)!);
+    const others = this.#rulesOf(channel).map((rule, i) =>
+      streamLimitsOf((limit) => rule[limit] !== defaults[i]![limit]),
+    );
+    return [own, ...others];
   }
 
   /** The rule of each other member for the channel. Every list ends with a rule for all channels. */

@@ -30,7 +30,7 @@ import { keptNameOf } from './keys/keys.js';
 import { LateArrivals } from './late-arrivals.js';
 import { SlotLog, type Writer } from './log.js';
 import { LonePeriod } from './lone-period.js';
-import { type KeptLimits, LongestLimits } from './longest-limits.js';
+import { type KeptLimits, LongestLimits, longerOf } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
 import { Shortfalls } from './shortfalls.js';
 import { type SlotPorts, SlotState } from './slot.js';
@@ -429,6 +429,8 @@ export class ChannelStore {
     log.append(s, stamp, address);
     const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
+    if (!channel.isStream && entry.isChunk)
+      channel.setLimits(longerOf(channel.limits, this.limits.of(channel.name, /* isStream */ true)));
     channel.insert(address, part, entry, this.entries, now);
     if (entry.isEnd && !this.#isHiddenByOtherKind(stamp, other)) channel.onEnd(entry);
     const slot = this.slot(entry.slot);
@@ -590,6 +592,7 @@ export class ChannelStore {
     this.userBytes.add(accountOf(entry.user, channel.name), -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     if (this.holds.hasGroups) this.work.onRemoving(channel, entry);
+    const wasStream = channel.isStream;
     channel.removeFirst(part, entry, reason);
     if (channel.length === 0) this.#chargeChannel(channel, this.userBytes, this.userOverhead);
     this.entries.trimIds(channel);
@@ -598,6 +601,10 @@ export class ChannelStore {
     assert(this.#entryCount > 0, 'the store holds the entry that is removed from it');
     this.#entryCount--;
     this.#removedCount++;
+    if (wasStream && !channel.isStream) {
+      channel.setLimits(this.limits.of(channel.name));
+      this.updateOverLimit(channel);
+    }
   }
 
   /**

@@ -10,7 +10,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { Permissions } from '../../../core/clients/access/permissions.js';
 import { publishForbidden } from '../../../core/clients/access/refusal-reason.js';
 import type { ClientAccess } from '../../../core/clients/access/revocations.js';
-import { accountOf, checkMayEnd, senderOf } from '../../../core/delivery/grants.js';
+import { accountOf, checkMayEnd, checkMayWriteChunk, senderOf } from '../../../core/delivery/grants.js';
 import { FairShares } from '../../../core/runtime/memory/fair-shares.js';
 import { isEnd } from '../../../wire/message-kind.js';
 import type { PublishItem } from '../../../wire/messages.js';
@@ -127,6 +127,7 @@ export class PublishChecks {
     if (!core.permissions.mayPublish(client, channel)) await this.#authorize(batch, item);
     if (isEnd(item.kind) && !client.grants.isApp) item = await this.#markIfStop(batch, item);
     checkMayEnd(item, client.grants);
+    checkMayWriteChunk(item, client.grants);
     const user = senderOf(item, client.user, client.grants);
     const followsFailure = previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq);
     if (followsFailure) throw plainError('order');

@@ -30,6 +30,7 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
     summary: 'Keep a streamed answer alive',
     paragraphs: [
       'Call this before the first chunk of a streamed answer, and then every two seconds. After about nine seconds without a heartbeat or a chunk, the nodes end the channel with an error. The call fails with `ended` once a user has stopped the answer, and with `aborted` once the nodes have ended it.',
+      'Give each chunk an id that begins with `~chunk:`, such as `~chunk:17`. The channel is then limited by bytes instead of by a count, so that a long answer keeps its start.',
     ],
   },
   deleteWriter: {

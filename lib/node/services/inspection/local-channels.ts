@@ -68,7 +68,10 @@ export class LocalChannels {
     if (!this.#owns(name)) return { ...figures!, users, lastPublished: null, retention: null };
     const { store } = this.#core.channels;
     const lastPublished = Math.floor((store.channel(name)?.lastStamp ?? 0) / STAMPS_PER_MS) || null;
-    const retention = { ...store.limits.knownOf(name), keys: store.keys.limitsOf(name).keys };
+    const retention = {
+      ...store.limits.knownOf(name, store.channel(name)?.isStream),
+      keys: store.keys.limitsOf(name).keys,
+    };
     return { ...figures!, users, lastPublished, retention };
   }
 

@@ -71,7 +71,7 @@ for (const kind of ['node', 'publisher'] as const) {
 
   for (const state of ['busy', 'idle']) {
     test.serial(`${kind}: a user who may publish stops the stream, which cancels the ${state} source`, async (t) => {
-      const { app, login } = await setUp(t, kind, 1, { history: 100_000 });
+      const { app, login } = await setUp(t, kind);
       let cancelled: unknown;
       const source = new ReadableStream({
         start: (controller) => controller.enqueue('a'),
