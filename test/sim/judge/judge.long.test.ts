@@ -36,6 +36,7 @@ const KEPT_SEEDS: Readonly<Record<string, readonly number[]>> = {
     275_613_143, 233_056_623, 344_404_423, 633_522_479, 258_915_327, 233_056_710, 548_394_047, 503_311_399, 645_239_615,
     20_891_335,
   ],
+  unlabelled: [1, 2, 3, 4, 14, 22, 30],
 };
 
 for (const [profile, seeds] of Object.entries(KEPT_SEEDS)) {

@@ -34,6 +34,13 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     rule: 'nothing-lost',
   },
   {
+    name: 'newcomers get no copies of their own',
+    edit: { file: 'core/cluster/table/deployments', find: 'newcomers >= sixth', replace: 'false' },
+    profile: 'unlabelled',
+    seeds: [3],
+    rule: 'nothing-lost',
+  },
+  {
     name: 'commits stop waiting for a slow deployment',
     edit: inLog(
       'replication/other-zones',
