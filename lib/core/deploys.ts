@@ -73,6 +73,10 @@ export class Deploys {
     return [...this.#forgottenSilentAt].flatMap(([id, at]) => (at > time ? id : []));
   }
 
+  hasHungUp(id: NodeId): boolean {
+    return this.#hungUp.has(id);
+  }
+
   onLinkUp(peer: NodeId): void {
     this.#hungUp.delete(peer);
   }
