@@ -27,7 +27,7 @@ export interface AppOutage {
 }
 
 /** A client that asks a node who is in the room, or begins to watch it there. */
-export interface Newcomer {
+export interface LateReader {
   readonly at: number;
   readonly host: number;
   readonly does: 'ask' | 'watch';
@@ -39,7 +39,7 @@ export interface PresenceScenario {
   readonly clients: readonly Pick<ClientPlan, 'user' | 'presence' | 'reads'>[];
   readonly faults: readonly Fault[];
   readonly appOutages: readonly AppOutage[];
-  readonly newcomers: readonly Newcomer[];
+  readonly newcomers: readonly LateReader[];
   /** Commands that clients receive after the last fault. */
   readonly finalCommands: readonly (readonly [client: number, command: string])[];
   readonly faultsEndAt: number;
@@ -81,7 +81,7 @@ export function makePresenceScenario(seed: number, profile: PresenceProfile): Pr
     return { at: nearFault(-5_000, 0), forMs: random.between(500, 8_000), outcome, handlesRequests };
   });
   // in a partition, each side rightly answers without the users of the other
-  const newcomers = Array.from({ length: profile === 'trouble' ? 0 : NEWCOMERS }, (): Newcomer => {
+  const newcomers = Array.from({ length: profile === 'trouble' ? 0 : NEWCOMERS }, (): LateReader => {
     const at = nearFault(0, random.pick([20, 300, 4_000]));
     return { at, host: random.below(nodes), does: random.pick(['ask', 'watch'] as const) };
   });
