@@ -74,7 +74,7 @@ export interface ErrorBody {
   /** Whether the same call may succeed later. */
   readonly retry: boolean;
   /** A special case of `code`, for client libraries. Most errors have none, and later releases may add more. */
-  readonly subcode?: 'app-timeout' | 'needs-api-key' | 'other-user';
+  readonly subcode?: 'app-timeout' | 'claim-in-doubt' | 'needs-api-key' | 'other-user';
 }
 
 export type ErrorSubcode = NonNullable<ErrorBody['subcode']>;

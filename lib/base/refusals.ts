@@ -19,6 +19,9 @@ const TEMPORARY_REFUSALS: readonly ErrorCode[] = [
   'unavailable',
 ];
 
+/** This text is part of the protocol between nodes, whose answers have no subcode. */
+export const CLAIM_IN_DOUBT = 'absent nodes may have given the key away, so `ifAbsent` stored nothing; try again later';
+
 /** Whether the error proves that the attempt which it answers has not stored the message. */
 export function isRefusal({ code, retry, subcode }: ErrorBody): boolean {
   return retry ? TEMPORARY_REFUSALS.includes(code) || subcode === 'app-timeout' : code !== 'unknown';

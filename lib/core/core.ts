@@ -122,6 +122,7 @@ export class Core {
         ports.onEvent({ type: 'member', id, url: record.url, from, to, because });
         if (id === this.id) return;
         parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
+        parts.absentMembers.onTransition(record, from, to, parts.slices.now);
         parts.network.onTransition(id, from, to);
         parts.loneStart.onPeerTransition(from, to, parts.slices.now);
       },
@@ -201,6 +202,7 @@ export class Core {
   forget(ids: readonly NodeId[], now: number): void {
     this.slices.setTime(now);
     this.#parts.deploys.forget(ids, now);
+    this.#parts.absentMembers.onForgottenByOperator(ids);
     this.membership.adoptTableNow(now);
     this.#afterInput(now);
   }
@@ -270,6 +272,7 @@ export class Core {
     this.channels.onPeerDown(peer, now);
     this.#inbox.onPeerEvent(peer, 'link-down', now);
     this.#parts.deploys.onLinkDown(peer, why);
+    if (why === 'refused') this.#parts.absentMembers.onRefused(peer);
     this.membership.onLinkDown(peer, why, now);
     this.#afterInput(now);
   }

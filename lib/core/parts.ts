@@ -17,6 +17,7 @@ import { ClientBalance } from './clients/session/balance.js';
 import { SessionMoves } from './clients/session/session-moves.js';
 import { Sessions } from './clients/session/sessions.js';
 import { Surveys } from './clients/surveys.js';
+import { AbsentMembers } from './cluster/absent-members.js';
 import { ClusterClock } from './cluster/clock.js';
 import { Directory } from './cluster/directory.js';
 import { LoneStart } from './cluster/lone-start.js';
@@ -75,6 +76,7 @@ export class Parts implements DeliveryParts {
   readonly placement: Placement;
   readonly directory: Directory;
   readonly unreachableMembers: UnreachableMembers;
+  readonly absentMembers: AbsentMembers;
   readonly channels: Channels;
   readonly health: ClusterHealth;
   readonly notes: SharedNotes;
@@ -138,6 +140,7 @@ export class Parts implements DeliveryParts {
     this.placement = new Placement(options.table, this);
     this.directory = new Directory(this.membership, this.placement, this.network);
     this.unreachableMembers = new UnreachableMembers(this, leaseMsOf(options.membership.timing));
+    this.absentMembers = new AbsentMembers(this, options.channels.acks, leaseMsOf(options.membership.timing));
     this.channels = new Channels(
       { ...options.channels, slots: options.table.slots, leaseMs: leaseMsOf(options.membership.timing) },
       { id: this.self, generation: options.membership.generation },
@@ -188,6 +191,7 @@ export class Parts implements DeliveryParts {
       verify: (key, bytes, signature) => ports.verify(key, bytes, signature),
       nodeIdOf: (key) => ports.nodeIdOf(key),
       isCutOff: (now) => !this.channels.lease.isValid(now),
+      isMissed: (id) => this.absentMembers.has(id),
       mayDecideAlone: () => this.deploys.isSingleOldInstance,
       isWithdrawn: (now) => {
         this.channels.lease.checkStalls(now);
@@ -228,6 +232,7 @@ export class Parts implements DeliveryParts {
       isReplaced: (peer) => this.membership.isReplaced(peer),
       isGone: (peer) => this.membership.isGone(peer),
       forgottenSilentSince: (time) => this.deploys.forgottenSilentSince(time),
+      claimDoubt: (now) => this.absentMembers.claimDoubt(now),
       repairs: () => this.repairs,
       hasAbsentSeed: () => this.membership.hasAbsentSeed,
       onWithdrawalEnded: (now) => this.membership.refuteAll(now),

@@ -83,9 +83,11 @@ export class PeerInbox {
         return this.#parts.load.onReport(from, m.report);
       case 'fault':
         return this.#parts.network.onFault(now);
+      case 'gone':
+        this.#parts.absentMembers.onAnnouncedGone(m.id, now);
+        return this.#parts.deploys.onMessage(from, m, now);
       case 'copies-ask':
       case 'copies-done':
-      case 'gone':
         return this.#parts.deploys.onMessage(from, m, now);
       case 'time':
         return this.#parts.network.onTime(from, m, now);

@@ -1,7 +1,8 @@
 /** A publish on its way into the log, its refusals, and the gap that a reader gets where the log lacks entries. */
 
 import { ERROR_MEANINGS } from '../../base/error-meanings.js';
-import type { ErrorCode } from '../../base/errors.js';
+import { type ErrorCode, HalodError, withSubcode } from '../../base/errors.js';
+import { CLAIM_IN_DOUBT } from '../../base/refusals.js';
 import type { AppendResult, Entry, NewMessage } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { GapReason } from '../../wire/messages.js';
@@ -44,6 +45,11 @@ export interface AckDelegate {
 
 export function refusal(code: ErrorCode, message: string = ERROR_MEANINGS[code]): AppendResult {
   return { ok: false, code, message };
+}
+
+/** The error that the publisher gets for a refusal. */
+export function errorOfRefusal({ code, message }: Extract<AppendResult, { ok: false }>): HalodError {
+  return withSubcode(message === CLAIM_IN_DOUBT ? 'claim-in-doubt' : undefined, new HalodError(code, message));
 }
 
 /** This text is part of the protocol between nodes. */

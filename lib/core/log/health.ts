@@ -10,6 +10,7 @@
  */
 import { HalodError } from '../../base/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
+import type { ClaimDoubt } from '../cluster/absent-members.js';
 import type { ChannelsOptions } from './options.js';
 import type { PeerFacts } from './ports.js';
 import type { Copies } from './replication/copies.js';
@@ -248,6 +249,11 @@ export class ClusterHealth {
   mayBeSplitByDeploy(now: number): boolean {
     const silent = this.#peers.forgottenSilentSince?.(now - FORGOTTEN_SIDE_MS) ?? [];
     return this.#mayCommitAlone(silent, Math.max(2, this.#options.acks));
+  }
+
+  /** Whether absent nodes may have given a key away that is free here. */
+  claimDoubt(now: number): ClaimDoubt {
+    return this.#peers.claimDoubt?.(now) ?? 'none';
   }
 
   #silentMembers(): NodeId[] {

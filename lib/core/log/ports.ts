@@ -4,6 +4,7 @@ import type { Entry } from '../../wire/entry/entry.js';
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Position } from '../../wire/position/position.js';
+import type { ClaimDoubt } from '../cluster/absent-members.js';
 import type { Member } from '../cluster/membership/types.js';
 import type { PeerNetwork } from '../cluster/peer-network.js';
 import type { Random } from '../runtime/random.js';
@@ -45,6 +46,7 @@ export interface PeerFacts {
   isGone?(peer: NodeId): boolean;
   /** The members that a deploy has forgotten after this time only because they were silent. */
   forgottenSilentSince?(time: number): NodeId[];
+  claimDoubt?(now: number): ClaimDoubt;
   repairs(): RepairFacts;
   /** One of this node's seeds leads to no live member. */
   hasAbsentSeed?(): boolean;

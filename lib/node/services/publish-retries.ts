@@ -54,7 +54,9 @@ export class PublishRetries {
     if (!error.retry || now - this.#stuckSince >= TIMEOUTS.missingEarlierMs) throw this.#finalError(error);
 
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, this.#count++);
-    const failsFast = this.#caller.connection !== undefined && error.code === 'copies';
+    // the doubt may last as long as a partition, and the channel's later messages would wait behind the claim
+    const isClaimInDoubt = error.toBody().subcode === 'claim-in-doubt';
+    const failsFast = isClaimInDoubt || (this.#caller.connection !== undefined && error.code === 'copies');
     const givesUp = now + waitMs > this.#deadlineAt || failsFast || this.#context.core.state === 'left';
     if (givesUp) throw this.#mayBeStored ? plainError('timeout') : error;
 

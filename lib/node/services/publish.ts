@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { warnOfMisspellings } from '../../base/misspelling.js';
-import { type AppendRequest, OVERLOADED } from '../../core/log/append.js';
+import { type AppendRequest, errorOfRefusal, OVERLOADED } from '../../core/log/append.js';
 import type { Random } from '../../core/runtime/random.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
@@ -130,7 +130,7 @@ async function store(context: PublishContext, message: Draft, caller: PublishCal
   try {
     let result = await (call === null ? attempt() : retryOrder.firstAttempt(call, attempt));
     while (!result.ok) {
-      const error = new HalodError(result.code, result.message);
+      const error = errorOfRefusal(result);
       isAnswered = !error.retry;
       const waitMs = retries.delayOrThrow(error);
       result = await (call === null ? delay(waitMs).then(attempt) : retryOrder.retry(call, waitMs, attempt));

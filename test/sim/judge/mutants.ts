@@ -1,6 +1,7 @@
 /** Deliberate bugs in how the core keeps what is gone away, how an owner learns that it is replaced, and how clients get on after a fault. */
 import type { Edit } from '../edited.js';
 import type { Rule } from '../model/violation.js';
+import { claimsInPartition } from './claims-in-partition.js';
 import { MISSED_EDIT } from './missed-edit.js';
 import type { JudgeScenario } from './steps.js';
 
@@ -60,6 +61,18 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     },
     profile: 'deploy',
     seeds: [2],
+  },
+  {
+    name: 'both sides of a partition grant claims',
+    edit: inLog('owner/owner', "doubt === 'none'", 'true'),
+    rule: 'one-winner',
+    scripted: [claimsInPartition(4, 2, 0)],
+  },
+  {
+    name: 'a side grants claims once it has forgotten the other',
+    edit: { file: 'core/cluster/absent-members', find: 'earlier !== undefined && this.#isInDoubt', replace: 'false' },
+    rule: 'one-winner',
+    scripted: [claimsInPartition(4, 2, 17 * 60_000)],
   },
   {
     name: 'a lease never lapses',

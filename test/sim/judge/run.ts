@@ -334,8 +334,11 @@ class JudgeRun {
     const outage = this.#begin('down', this.#members, partOf);
     const goBack = (): void => {
       this.#memoryBytes = Math.max(this.#memoryBytes, memoryBytes);
-      // as docs/backups.md says to do: without the restored node, the empty ones cannot know that their clocks are behind
-      const headStartMs = to === 'backup' && world.hosts.some(({ skewMs }) => skewMs < 0) ? JOURNAL_READ_MS : 0;
+      // as docs/backups.md says to do: without the restored node, the empty ones cannot know that their clocks are
+      // behind, or that a key is taken
+      const hasClaims = this.#scenario.faults.some((step) => 'ifAbsent' in step);
+      const needsHeadStart = hasClaims || world.hosts.some(({ skewMs }) => skewMs < 0);
+      const headStartMs = to === 'backup' && needsHeadStart ? JOURNAL_READ_MS : 0;
       for (const host of this.#members) this.#stop(host, 'kill', host === 0 ? 200 : 200 + headStartMs, partOf);
       for (const host of this.#members) world.hosts[host]!.disk.set('journal', journals[host]);
       outage.to = this.#time;

@@ -126,8 +126,8 @@ export class Callers {
     const onAnswer = (answer: WriteAnswer): void => {
       if (isOver) return;
       isOver = true;
-      // an app that a full group refuses sheds its load
-      if ('code' in answer && answer.code === 'overloaded')
+      // an app that a full group refuses sheds its load, and one whose claim is in doubt says so to its user
+      if ('code' in answer && (answer.code === 'overloaded' || (write.ifAbsent && answer.code === 'unavailable')))
         return this.#end(write, write.wasRepeated ? UNKNOWN : answer);
       if ('code' in answer && answer.code === 'copies') write.toldWhyAt ??= this.#ports.now();
       // only `exists` also speaks for earlier attempts

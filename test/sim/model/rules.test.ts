@@ -455,9 +455,8 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     story().set(1, 'x').set(1, 'y').read(20, 'state', 'y').read(21, 'state', 'y'),
   ],
   [
-    'two callers win a key, unless it was removed between or both sides of a split can acknowledge',
+    'two callers win a key, unless it was removed between, even on two sides of a split',
     'one-winner',
-    raced().away(0, 5, 'a'),
     raced().away(0, 5, 'ab'),
     raced().write(1, 'remove', 'r', { key: 'key' }),
   ],

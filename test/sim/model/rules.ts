@@ -50,8 +50,9 @@ class Judge {
     this.#work = new GroupWork(history, settings, this.#timeline);
     this.#hasRefusingGroup = readings.some(({ refuses }) => refuses);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt, of the caller or of a node
+    const isCertain = ({ outcome, ifAbsent }: Write) => outcome === 'stored' || (ifAbsent && outcome === 'unavailable');
     const writes = recorded.map((write) =>
-      write.outcome !== 'stored' && this.#isDivided(write) ? { ...write, outcome: 'unknown' } : write,
+      !isCertain(write) && this.#isDivided(write) ? { ...write, outcome: 'unknown' } : write,
     );
     this.#writes = new Map(writes.map((write) => [write.text, write]));
     const mayEvict = writes.reduce((sum, { bytes }) => sum + bytes + 1_000, 0) > settings.memoryBytes / 2;
@@ -97,6 +98,7 @@ class Judge {
     const { calledAt, returnedAt, outcome } = write;
     const report = (rule: Rule, why: string, other?: Write): void =>
       this.#report(rule, returnedAt, `in ${write.channel}, ${describeWrite(write)} ${why}`, other);
+    if (write.ifAbsent) this.#checkClaim(channel, write, report);
     if (this.#timeline.isDivided(calledAt, returnedAt)) return;
     const hasCause = outcome === 'stored' || this.#hasCause(channel, write);
     if (hasCause === false) report('refusal-has-cause', 'was refused without a cause');
@@ -114,9 +116,18 @@ class Judge {
       const isEnded = isEarlier && other.kind === 'end' && write.kind !== 'delete' && write.kind !== 'clear';
       if (isEnded && !channel.mayBeDeleted(other, returnedAt) && channel.isRetained(other, returnedAt))
         report('ended-is-ended', 'came after', other);
-      if (!write.ifAbsent || other === write || other.key !== write.key) continue;
-      const isRival = other.ifAbsent && other.calledAt <= calledAt && !this.#isDivided(other);
-      if ((isEarlier || isRival) && channel.keepsValue(other, calledAt, Math.max(returnedAt, other.returnedAt)))
+    }
+  }
+
+  /** No fault excuses a second winner. Only a plain set on the other side of a split may go unseen. */
+  #checkClaim(channel: ChannelModel, claim: Write, report: (rule: Rule, why: string, other: Write) => void): void {
+    const { calledAt, returnedAt } = claim;
+    if (!channel.stored.includes(claim)) return;
+    for (const other of channel.stored) {
+      if (other === claim || other.key !== claim.key) continue;
+      const mayBeUnseen = this.#isDivided(other) && this.#isDivided(claim);
+      const isRival = other.ifAbsent ? other.calledAt <= calledAt : channel.isBefore(other, claim) && !mayBeUnseen;
+      if (isRival && channel.keepsValue(other, calledAt, Math.max(returnedAt, other.returnedAt)))
         report('one-winner', 'won after', other);
     }
   }

@@ -1,12 +1,12 @@
 /** Publishes the messages of one frame or request. Each is checked and stored separately, and all are answered together. */
 
-import { HalodError } from '../../../base/errors.js';
+import type { HalodError } from '../../../base/errors.js';
 import type { AppendResult } from '../../../wire/entry/entry.js';
 import type { PublishItem, PublishOutcome } from '../../../wire/messages.js';
 import { checkChannel, checkId } from '../../../wire/names.js';
 import { taggedFieldsOf } from '../../../wire/tagged-fields.js';
 import { checkMayEnd, checkMayWriteChunk, type Grants, senderOf } from '../../delivery/grants.js';
-import type { AppendRequest } from '../../log/append.js';
+import { type AppendRequest, errorOfRefusal } from '../../log/append.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { publishForbidden } from '../access/refusal-reason.js';
 
@@ -94,6 +94,6 @@ class Batch {
 }
 
 function outcomeOf(result: AppendResult, channel: string): PublishOutcome {
-  if (!result.ok) return { error: new HalodError(result.code, result.message).toBody() };
+  if (!result.ok) return { error: errorOfRefusal(result).toBody() };
   return { id: result.id, channel, position: result.position, copies: result.copies };
 }

@@ -162,7 +162,8 @@ export class Membership {
 
   /** The members that were removed from the view in the last `tombstoneMs` and may return, the earliest first. */
   forgotten(): Iterable<{ readonly record: MemberRecord; readonly forgottenAt: number }> {
-    return [...this.#view.tombstones.values()].filter(({ isGone }) => !isGone);
+    const since = this.#now - this.#timing.tombstoneMs;
+    return [...this.#view.tombstones.values()].filter(({ isGone, forgottenAt }) => !isGone && forgottenAt > since);
   }
 
   /** Removes a failed member at once, and stops expecting it back. If it does return, it refutes that like any other claim. */
@@ -317,7 +318,8 @@ export class Membership {
     if (now >= this.#antiEntropy.dueAt) this.#antiEntropy.tick(now);
     if (now >= this.#reconnector.dueAt) this.#reconnector.tick(now);
     if (now >= this.#seedWatch.dueAt) this.#seedWatch.tick(now);
-    if (now >= this.#reaper.dueAt) this.#reaper.tick(now, this.#ports.isCutOff?.(now) ?? false);
+    if (now >= this.#reaper.dueAt)
+      this.#reaper.tick(now, this.#ports.isCutOff?.(now) ?? false, (id) => this.#ports.isMissed?.(id) ?? false);
     if (now >= this.#unmet.dueAt) this.#unmet.tick(now);
     if (now >= this.#gossip.dueAt) this.#gossip.flush(now);
     this.#endInput();

@@ -59,7 +59,7 @@ export class MemberMemory {
     const counted = members.filter((member) => {
       const record = this.#joinedRecordOf(member);
       if (record.state === 'joining' || record.state === 'left') return false;
-      return isLive(member) || !this.#hasStoppedWithPreviousProcess(record);
+      return isLive(member) || !this.hasStoppedWithPreviousProcess(record);
     });
     return countMachines(counted);
   }
@@ -73,7 +73,7 @@ export class MemberMemory {
    * Whether the member was leaving when this node's previous process stopped. Such a member stays in the table for its
    * history, but its absence is not a sign of a partition, so `--when-short` does not count it as missing.
    */
-  #hasStoppedWithPreviousProcess({ id, generation }: MemberRecord): boolean {
+  hasStoppedWithPreviousProcess({ id, generation }: MemberRecord): boolean {
     return this.#leavingAtLastStop.get(id) === generation;
   }
 

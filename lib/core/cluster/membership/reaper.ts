@@ -3,6 +3,7 @@
  * this, so that all nodes forget a member together. A tombstone remains, so that old news does not bring the member back.
  */
 
+import type { NodeId } from '../../../wire/ids.js';
 import { assert } from '../../runtime/errors.js';
 import type { Gossip } from './gossip.js';
 import type { MembershipTiming } from './options.js';
@@ -38,11 +39,11 @@ export class Reaper {
   }
 
   /** A node that is cut off keeps its failed members. Otherwise it would eventually consider itself the whole cluster. */
-  tick(now: number, isCutOff: boolean): void {
+  tick(now: number, isCutOff: boolean, isMissed: (id: NodeId) => boolean): void {
     this.dueAt = now + CHECK_INTERVAL_MS;
     for (const [id, tombstone] of this.#view.tombstones) {
       if (now - tombstone.forgottenAt < this.#timing.tombstoneMs) break;
-      this.#view.tombstones.delete(id);
+      if (!isMissed(id)) this.#view.tombstones.delete(id);
     }
     if (!this.#self.live || this.#view.liveCount === this.#view.size) return;
     if (now < this.#nextExpiryAt && this.#checkedStateChanges === this.#view.stateChanges) return;

@@ -58,6 +58,8 @@ export interface MembershipPorts {
   nodeIdOf(key: Uint8Array): NodeId;
   /** Whether this node may be on the small side of a partition: too few peers answer it, and the others may still be running. */
   isCutOff?(now: number): boolean;
+  /** Whether this node must remember the forgotten member beyond `tombstoneMs`, because its absence still matters. */
+  isMissed?(id: NodeId): boolean;
   /** Whether this node would continue alone if all others failed. It then gains nothing by waiting when none of them answers. */
   mayDecideAlone?(): boolean;
   /** Whether this node wants to be declared failed. It then ignores pings and the claims against it. */

@@ -4,7 +4,7 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
-import { dependsOnChannelState, refusedInDoubt } from '../../../base/refusals.js';
+import { CLAIM_IN_DOUBT, dependsOnChannelState, refusedInDoubt } from '../../../base/refusals.js';
 import { remember } from '../../../base/remember.js';
 import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
 import { S_MAX, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -42,6 +42,11 @@ const MAY_BE_CLEARED = refusal(
 const MAY_BE_ABANDONED = refusal(
   'copies',
   'a node was stalled, so this may be an old attempt of a message that was cleared since; send it again if it is new',
+);
+const MAY_BE_TAKEN = refusal('unavailable', CLAIM_IN_DOUBT);
+const MAY_HAVE_RIVAL = refusal(
+  'unknown',
+  'an earlier attempt is stored, but absent nodes may have given the key away; try later with the same id',
 );
 const REFUSED_CLAIMS_MAX = 4_096;
 const NONE_BOUND: readonly Entry[] = [];
@@ -188,7 +193,10 @@ export class Owner {
     if (known === 'deleted') return request.done(MESSAGE_DELETED);
     if (known !== null) {
       const verdict = this.#judgeDuplicate(request, channel!, known);
-      if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
+      if (verdict === 'duplicate') {
+        const doubt = entry.ifAbsent ? this.#refusalInDoubt(MAY_HAVE_RIVAL, now) : null;
+        return doubt === null ? this.#answerDuplicate(request, channel!, known, now) : request.done(doubt);
+      }
       if (verdict !== 'store') return request.done(verdict);
     }
     if (known === null && this.#mayBeAbandonedAttempt(request, channel)) return request.done(MAY_BE_ABANDONED);
@@ -204,6 +212,8 @@ export class Owner {
     if (refusedByRules === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByRules !== null) return this.#refuse(request, channel, refusedByRules);
     if (entry.ifAbsent && this.#wasClaimRefused(request)) return request.done(KEY_EXISTS);
+    const doubt = entry.ifAbsent ? this.#refusalInDoubt(known === null ? MAY_BE_TAKEN : MAY_HAVE_RIVAL, now) : null;
+    if (doubt !== null) return request.done(doubt);
     const refusedByGroup = this.#store.work.mayRefuse ? this.#refusalByGroups(entry, slot) : null;
     if (refusedByGroup !== null) return request.done(refusedByGroup);
     if (!this.#inFlightShares.tryAdd(entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
@@ -236,6 +246,13 @@ export class Owner {
     if (channel !== undefined && this.#store.deduplicator.mayHideEarlierAttempt(channel, request)) return true;
     const wasTriedBeforeEnd = channel?.hasEnded === true && this.#store.stampAt(firstTriedAt) <= channel.endStamp;
     return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.failedMembers.length > 0);
+  }
+
+  /** Null if this node may grant a claim. While the doubt may pass, `moved` causes retries, as in any failover. */
+  #refusalInDoubt(lasting: AppendResult, now: number): AppendResult | null {
+    const doubt = this.#ports.health.claimDoubt(now);
+    if (doubt === 'none') return null;
+    return doubt === 'passing' ? SLOT_MOVED : lasting;
   }
 
   /** Whether another attempt of this claim was refused. The caller may have seen that, so this one must fail too. */

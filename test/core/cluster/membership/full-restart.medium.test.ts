@@ -69,12 +69,33 @@ for (const count of [2, 3, 5]) {
   });
 }
 
+for (const count of [2, 3, 5])
+  test(`a claim keeps its winner if the last of ${count} nodes to stop returns an hour after the others`, (t) => {
+    const cluster = clusterOf(count);
+    const last = cluster.nodes.at(-1)!;
+    t.deepEqual(stopAll(cluster, last), ['won']);
+    const early = cluster.nodes.slice(0, -1).map((node) => cluster.restart(node));
+    awaitServing(cluster, early, 11_000);
+    t.deepEqual(claimSeats(cluster, early[0]!, 'bob'), ['unavailable']);
+    cluster.now += 3_600_000;
+    cluster.run(10_000);
+    t.deepEqual(claimSeats(cluster, early[0]!, 'bob'), ['unavailable']);
+    awaitServing(cluster, [cluster.restart(last)], 20_000);
+    t.deepEqual(claimSeats(cluster, early[0]!, 'bob'), ['exists']);
+  });
+
 for (const count of [1, 2])
-  test(`a restart of only ${count} of three nodes accepts writes after ten seconds`, (t) => {
+  test(`a restart of only ${count} of three nodes accepts writes after ten seconds, and claims once the others are forgotten`, (t) => {
     const cluster = clusterOf(3);
     stopAll(cluster, cluster.nodes[2]!);
     const nodes = cluster.nodes.slice(0, count).map((node) => cluster.restart(node));
     awaitServing(cluster, nodes, 11_000);
+    const sent = cluster.publish(nodes[0]!, 'room', 'hello');
+    cluster.runUntil(() => sent.result?.ok === true, 5_000);
+    t.deepEqual(claimSeats(cluster, nodes[0]!, 'bob'), ['unavailable']);
+    const absent = nodes[0]!.core.membership.members().flatMap(({ id, state }) => (state === 'failed' ? id : []));
+    nodes[0]!.core.forget(absent, cluster.now);
+    cluster.run(1_000);
     t.deepEqual(claimSeats(cluster, nodes[0]!, 'bob'), ['won']);
   });
 

@@ -1,0 +1,168 @@
+/**
+ * Decides whether this node can know that a key is free, which it must before it grants a claim (a publish with `ifAbsent`).
+ * It cannot while absent members may hold a value that no other node has, or may be granting claims themselves. See "One
+ * winner" in docs/design/keys.md.
+ */
+
+import type { NodeId } from '../../wire/ids.js';
+import type { MemberRecord } from '../../wire/peer/membership.js';
+import { NOT_URGENT, type Timers } from '../runtime/timers.js';
+import type { Membership } from './membership/membership.js';
+import type { MemberMemory } from './membership/memory.js';
+import { hasSuccessor } from './membership/successor.js';
+import type { MemberState } from './membership/types.js';
+import type { PeerNetwork } from './peer-network.js';
+
+const REVIEW_INTERVAL_MS = 1_000;
+/** A suspicion that other nodes confirm ends after 1.33 lease periods, and a deploy then forgets the nodes that it has killed. */
+const PASSING_LEASES = 1.5;
+
+/** `passing`: the members have just changed, so the doubt may be over in a moment. */
+export type ClaimDoubt = 'none' | 'passing' | 'lasting';
+
+interface Absence {
+  readonly record: MemberRecord;
+  /** A member that is `joining`, `alive` or `draining` is on its way back. */
+  readonly state: MemberState;
+  readonly changedAt: number;
+  readonly forgottenAt?: number;
+  /** It has had slots, so it may hold values. */
+  readonly hasJoined: boolean;
+  /** Its address has refused a connection, or it has restarted. A closed link proves nothing, because firewalls close links too. */
+  hasEnded: boolean;
+  /** Its link closed while it still answered. */
+  readonly hasHungUp: boolean;
+  /** It was stopped together with this node's previous process, and may have gone on to acknowledge writes alone. */
+  readonly mayHaveStoppedLast: boolean;
+}
+
+interface AbsenceParts {
+  readonly ports: { warn?(text: string): void };
+  readonly timers: Timers;
+  readonly membership: Pick<Membership, 'self' | 'members' | 'recordOf' | 'isGone'>;
+  readonly memberMemory: Pick<MemberMemory, 'hasStoppedWithPreviousProcess'>;
+  readonly network: Pick<PeerNetwork, 'isRefusing'>;
+  readonly deploys: { hasHungUp(id: NodeId): boolean };
+  readonly repairs: { isRepaired(id: NodeId): boolean };
+}
+
+export class AbsentMembers {
+  readonly #parts: AbsenceParts;
+  /** This many nodes may hold the only copies of a value. With `acks` 1, the loss of a single node's values is accepted. */
+  readonly #holdersMin: number;
+  readonly #leaseMs: number;
+  readonly #absences = new Map<NodeId, Absence>();
+  #hasWarned = false;
+
+  constructor(parts: AbsenceParts, acks: number, leaseMs: number) {
+    this.#parts = parts;
+    this.#holdersMin = Math.max(2, acks);
+    this.#leaseMs = leaseMs;
+    parts.timers.every(REVIEW_INTERVAL_MS, (now) => this.#review(now), NOT_URGENT);
+  }
+
+  /** Call it only to decide on a claim, because it logs a lasting doubt. */
+  claimDoubt(now: number): ClaimDoubt {
+    this.#review(now);
+    if (!this.#isInDoubt) return 'none';
+    const changedAt = Math.max(...[...this.#absences.values()].map((absence) => absence.changedAt));
+    if (now - changedAt < PASSING_LEASES * this.#leaseMs) return 'passing';
+    if (!this.#hasWarned)
+      this.#parts.ports.warn?.(
+        'publishes with ifAbsent are refused, because absent nodes may have given the key away; ' +
+          `if they have stopped and will never return, run: halod forget ${[...this.#absences.keys()].join(' ')}`,
+      );
+    this.#hasWarned = true;
+    return 'lasting';
+  }
+
+  has(id: NodeId): boolean {
+    return this.#absences.has(id);
+  }
+
+  /** Another member has a new state. */
+  onTransition(record: MemberRecord, from: MemberState | undefined, to: MemberState, now: number): void {
+    const { id } = record;
+    const earlier = this.#absences.get(id);
+    if (to === 'forgotten') {
+      // if the member is not missed now, this side has taken its place, and every other side refuses claims
+      if (earlier !== undefined && this.#isInDoubt) this.#absences.set(id, { ...earlier, state: to, forgottenAt: now });
+      else this.#absences.delete(id);
+      return;
+    }
+    const isSilent = to === 'suspect' || to === 'failed';
+    const hasRestarted = to === 'joining' && from !== undefined && record.generation !== earlier?.record.generation;
+    const isReturning = earlier !== undefined && earlier.state !== 'suspect' && to !== 'left';
+    if (!isSilent && !hasRestarted && !isReturning) return void this.#absences.delete(id);
+    const { deploys, memberMemory, network } = this.#parts;
+    const keepsEnd = earlier?.hasEnded === true && (!isSilent || earlier.state === 'suspect');
+    this.#absences.set(id, {
+      record,
+      state: to,
+      changedAt: now,
+      hasJoined: record.state !== 'joining' || (earlier?.hasJoined ?? (from === 'alive' || from === 'draining')),
+      hasEnded: hasRestarted || keepsEnd || network.isRefusing(id),
+      hasHungUp: deploys.hasHungUp(id),
+      mayHaveStoppedLast: memberMemory.hasStoppedWithPreviousProcess(record) || earlier?.mayHaveStoppedLast === true,
+    });
+  }
+
+  /** The member's address has refused a connection. It may fall silent afterwards, as that of a deleted container does. */
+  onRefused(id: NodeId): void {
+    const absence = this.#absences.get(id);
+    if (absence !== undefined) absence.hasEnded = true;
+  }
+
+  onForgottenByOperator(ids: readonly NodeId[]): void {
+    for (const id of ids) this.#absences.delete(id);
+  }
+
+  /** A deploy announces that a member is gone only as it forgets the member, so a later announcement is an operator's. */
+  onAnnouncedGone(id: NodeId, now: number): void {
+    if (now - (this.#absences.get(id)?.forgottenAt ?? now) > this.#leaseMs) this.#absences.delete(id);
+  }
+
+  #review(now: number): void {
+    for (const [id, absence] of this.#absences) if (this.#isOver(absence, now)) this.#absences.delete(id);
+    if (this.#absences.size === 0) this.#hasWarned = false;
+  }
+
+  #isOver(absence: Absence, now: number): boolean {
+    const { membership, repairs } = this.#parts;
+    const { record, state } = absence;
+    // for one lease, the owners of both sides may still have different tables
+    if (state === 'alive' || state === 'draining') return now - absence.changedAt >= this.#leaseMs;
+    if (state === 'suspect' || state === 'joining') return false;
+    if (membership.recordOf(record.id) === undefined || hasSuccessor(record, membership.members())) return true;
+    if (state === 'failed') return !absence.mayHaveStoppedLast && repairs.isRepaired(record.id);
+    if (!membership.isGone(record.id)) return false;
+    // The old and the new nodes of a deploy may forget each other in a partition. The old ones then leave the claims to the new
+    // ones, which grant them if they have seen their links close, or miss only one node.
+    if (record.generation < membership.self.generation || !this.#mayBeRunning(absence)) return true;
+    return !(absence.hasHungUp || this.#presentCount === 1) || !this.#isInDoubt;
+  }
+
+  get #isInDoubt(): boolean {
+    if (this.#absences.size === 0) return false;
+    const absences = [...this.#absences.values()];
+    const holders = absences.filter(({ hasJoined }) => hasJoined);
+    if (holders.length >= this.#holdersMin || holders.some((absence) => absence.mayHaveStoppedLast)) return true;
+    // by the same rule, another side refuses claims if it misses this many nodes
+    const present = this.#presentCount;
+    if (present >= this.#holdersMin) return false;
+    // nodes that were joining may have finished on the other side, but they grant no claims unless they are the majority
+    const rivals = absences.filter((absence) => this.#mayBeRunning(absence));
+    return rivals.length > present || (rivals.length === present && rivals.some(({ hasJoined }) => hasJoined));
+  }
+
+  /** A node that drains is about to end, and leaves the claims to one that stays. */
+  #mayBeRunning({ record, hasEnded }: Absence): boolean {
+    return !hasEnded && (record.state !== 'draining' || this.#parts.membership.self.state === 'draining');
+  }
+
+  /** The members on this side, including this node. */
+  get #presentCount(): number {
+    const members = this.#parts.membership.members();
+    return members.filter(({ id, state }) => (state === 'alive' || state === 'draining') && !this.has(id)).length;
+  }
+}

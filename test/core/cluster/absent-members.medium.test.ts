@@ -1,0 +1,171 @@
+/** Which side grants a claim while members are absent. Each claim is tried in channels of many slots, and so at every owner. */
+import test from 'ava';
+import type { ChannelsOptions } from '../../../lib/core/log/options.js';
+import type { TestNode } from '../cluster.js';
+import { codeOf, KeyedCluster } from '../log/keyed-cluster.js';
+
+const CHANNELS = Array.from({ length: 24 }, (_, i) => `show:${i}`);
+/** A node without any peer takes longest to declare the others failed. */
+const NOTICED_MS = 45_000;
+const MINUTE_MS = 60_000;
+
+/** The distinct outcomes of a write to the key in all channels. */
+function write(cluster: KeyedCluster, node: TestNode, key: string, ifAbsent: boolean): string {
+  const sent = CHANNELS.map((channel) => cluster.publish(node, channel, 1, undefined, undefined, { key, ifAbsent }));
+  cluster.runUntil(() => sent.every(({ result }) => result !== undefined), 12_000);
+  return [...new Set(sent.map(({ result }) => codeOf(result!)))].sort().join();
+}
+
+const claim = (cluster: KeyedCluster, node: TestNode, key = 'seat'): string => write(cluster, node, key, true);
+
+function split(cluster: KeyedCluster, side: TestNode[]): void {
+  cluster.isolate(...side);
+  cluster.run(NOTICED_MS);
+}
+
+function skip(cluster: KeyedCluster, ms: number): void {
+  cluster.now += ms;
+  cluster.run(5_000);
+}
+
+function deploy(cluster: KeyedCluster, count: number): TestNode[] {
+  const options = { seeds: [0], channels: cluster.channels, slots: 16, deployment: 'v2' };
+  const fresh = Array.from({ length: count }, () => cluster.start(options));
+  cluster.runUntil(() => cluster.agreed(cluster.live.length), 20_000);
+  return fresh;
+}
+
+const SPLITS: [sizes: [number, number], options: Partial<ChannelsOptions>, outcomes: [string, string]][] = [
+  [[1, 1], {}, ['unavailable', 'unavailable']],
+  [[2, 2], {}, ['unavailable', 'unavailable']],
+  [[3, 2], {}, ['unavailable', 'unavailable']],
+  [[2, 1], {}, ['ok', 'copies']],
+  [[3, 2], { acks: 3 }, ['ok', 'copies']],
+  [[2, 1], { acks: 1 }, ['ok', 'unavailable']],
+  [[2, 1], { whenShort: 'accept' }, ['ok', 'unavailable']],
+  [[2, 2], { acks: 3, whenShort: 'accept' }, ['unavailable', 'unavailable']],
+];
+
+for (const [[first, second], options, outcomes] of SPLITS) {
+  test(`sides of ${first} and ${second} with ${JSON.stringify(options)} answer ${outcomes}, even after a week`, (t) => {
+    const cluster = new KeyedCluster(first + second, options);
+    const ends = [cluster.nodes[0]!, cluster.nodes.at(-1)!];
+    split(cluster, cluster.nodes.slice(first));
+    for (const ms of [0, 20 * MINUTE_MS, 7 * 24 * 60 * MINUTE_MS]) {
+      skip(cluster, ms);
+      t.deepEqual(
+        ends.map((node) => claim(cluster, node, `seat:${ms}`)),
+        outcomes,
+      );
+    }
+  });
+}
+
+for (const count of [2, 4]) {
+  test(`halves of ${count} nodes accept sets, and their refused claims leave the key free`, (t) => {
+    const cluster = new KeyedCluster(count);
+    const ends = [cluster.nodes[0]!, cluster.nodes.at(-1)!];
+    split(cluster, cluster.nodes.slice(count / 2));
+    for (const node of ends)
+      t.deepEqual([claim(cluster, node), write(cluster, node, 'topic', false)], ['unavailable', 'ok']);
+    cluster.rejoin();
+    t.deepEqual(
+      ends.map((node) => claim(cluster, node)),
+      ['ok', 'exists'],
+    );
+  });
+}
+
+for (const count of [2, 3, 5]) {
+  test(`${count} nodes grant claims right after a crash, and once its address has fallen silent`, (t) => {
+    const cluster = new KeyedCluster(count);
+    const [survivor, crashed] = cluster.nodes as [TestNode, TestNode];
+    cluster.kill(crashed);
+    t.is(claim(cluster, survivor), 'ok');
+    cluster.vanish(crashed);
+    for (const ms of [0, 20 * MINUTE_MS]) {
+      cluster.run(NOTICED_MS);
+      skip(cluster, ms);
+      t.is(claim(cluster, survivor, `seat:${ms}`), 'ok');
+    }
+  });
+}
+
+test('machines that vanish one after the other do not add up', (t) => {
+  const cluster = new KeyedCluster(5);
+  for (const node of cluster.nodes.slice(2)) {
+    cluster.vanish(node);
+    cluster.run(20_000);
+    t.is(claim(cluster, cluster.nodes[0]!, node.url), 'ok');
+  }
+});
+
+test('two nodes that are lost together stop claims until an operator forgets them, as the log advises', (t) => {
+  const cluster = new KeyedCluster(4);
+  const [survivor] = cluster.nodes as [TestNode];
+  const lost = cluster.nodes.slice(2);
+  for (const node of lost) cluster.kill(node);
+  cluster.run(5_000);
+  for (const ms of [20 * MINUTE_MS, 7 * 24 * 60 * MINUTE_MS]) skip(cluster, ms);
+  t.is(claim(cluster, survivor), 'unavailable');
+  const ids = lost.map(({ core }) => core.id);
+  t.true(survivor.warnings.some((text) => text.includes('ifAbsent') && ids.every((id) => text.includes(id))));
+  survivor.core.forget(ids, cluster.now);
+  cluster.run(100);
+  t.is(claim(cluster, survivor), 'ok');
+});
+
+for (const count of [1, 3]) {
+  test(`a deploy that kills ${count} old nodes refuses no claim`, (t) => {
+    const cluster = new KeyedCluster(count);
+    const old = cluster.live;
+    const [fresh] = deploy(cluster, count) as [TestNode];
+    for (const node of old) cluster.kill(node);
+    t.is(claim(cluster, fresh), 'ok');
+  });
+}
+
+for (const ending of ['kill', 'vanish'] as const) {
+  test(`claims work after a failed deploy whose nodes end by \`${ending}\``, (t) => {
+    const cluster = new KeyedCluster(3);
+    for (const node of deploy(cluster, 3)) cluster[ending](node);
+    cluster.run(10_000);
+    t.is(claim(cluster, cluster.nodes[0]!), 'ok');
+  });
+}
+
+test('an operator can forget new nodes that the old ones have already dropped', (t) => {
+  const cluster = new KeyedCluster(3);
+  const fresh = deploy(cluster, 2);
+  split(cluster, fresh);
+  const [old] = cluster.nodes as [TestNode];
+  t.is(claim(cluster, old), 'unavailable');
+  old.core.forget(
+    fresh.map(({ core }) => core.id),
+    cluster.now,
+  );
+  cluster.run(100);
+  t.is(claim(cluster, old), 'ok');
+});
+
+for (const [old, fresh, how] of [
+  [1, 1, 'silent'],
+  [1, 1, 'reset'],
+  [1, 3, 'silent'],
+  [1, 3, 'reset'],
+  [2, 2, 'silent'],
+  [2, 2, 'reset'],
+  [3, 2, 'silent'],
+  [3, 2, 'reset'],
+] as const) {
+  test(`a ${how} partition between ${old} old and ${fresh} new nodes has at most one winner`, (t) => {
+    const cluster = new KeyedCluster(old);
+    const oldNodes = cluster.live;
+    deploy(cluster, fresh);
+    // the new nodes then suspect the old ones before their links close
+    if (how === 'silent') cluster.stall(oldNodes, 5_000);
+    split(cluster, oldNodes);
+    const outcomes = [cluster.nodes[0]!, cluster.nodes.at(-1)!].map((node) => claim(cluster, node));
+    t.true(outcomes.includes('unavailable'), outcomes.join(' and '));
+  });
+}
