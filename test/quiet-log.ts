@@ -34,8 +34,6 @@ const AFTER_SHORT_STARVATION = [
   /^this node leaves with up to/,
   // a restarted node has not joined yet when another one finds it at its old address
   /so the two stay apart/,
-  // a development server has given up waiting for its child process
-  /^the process exited before `handleSignals`/,
   // other tests use the same disk
   /^(each write to|writes to the disk|fsync in|the disk of) /,
   /cannot keep up with them|the application did not answer/,

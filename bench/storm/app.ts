@@ -45,7 +45,6 @@ if (node !== undefined) {
     ...deploy,
     apiKey: API_KEY,
     clusterSecret: CLUSTER_SECRET,
-    handleSignals: true,
     trustProxy: ['127.0.0.1'],
     authenticate,
   });

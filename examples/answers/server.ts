@@ -26,7 +26,6 @@ app.post('/login', (req, res) => {
 const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
 await createNode({
   server,
-  handleSignals: true,
   channels,
   env: true, // reads the HALOD_… variables
   use: session,

@@ -20,6 +20,6 @@ app.get('/token', async (req, res) => {
 });
 const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
 // `env` reads the HALOD_… variables
-await createNode({ server, tokenSecret, env: true, handleSignals: true });
+await createNode({ server, tokenSecret, env: true });
 
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

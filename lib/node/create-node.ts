@@ -24,6 +24,7 @@ import {
 import { listensSoon } from './entrances/server/server-mount.js';
 import { coreOptions } from './lifecycle/core-options.js';
 import { type ShutDown, shutDownOnSignals } from './lifecycle/shutdown/handle-signals.js';
+import { checkPm2 } from './lifecycle/shutdown/pm2.js';
 import { Node } from './node.js';
 import { optionNamesFor } from './process/warnings.js';
 
@@ -36,8 +37,9 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
   readonly env?: boolean;
   /**
    * If `true`, SIGTERM and SIGINT shut the node down. It hands over its data at once, while your requests, jobs and
-   * streams get 8 s to finish, or `drainTimeoutMs` if you set that. Your own handlers for the signal run after that,
-   * just before the node stops. Without any, the process exits. Default: `false`.
+   * streams get 8 s to finish, or `drainTimeoutMs` if you set that. Your own handlers for the signal run as usual, and
+   * can use the node until they end the process. Without any, the process exits. Default: `true` with `server`, and
+   * otherwise `false`.
    */
   readonly handleSignals?: boolean;
 }
@@ -65,7 +67,7 @@ const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers
  * import { createNode } from 'halod';
  *
  * const server = createServer();
- * const node = await createNode({ server, anonymous: ['room:*'], handleSignals: true });
+ * const node = await createNode({ server, anonymous: ['room:*'] });
  * server.listen(3000);
  *
  * await node.publish('room:1', { text: 'Hello' });
@@ -94,7 +96,8 @@ function addOptionNames(error: unknown): void {
   if (error instanceof OptionError) error.message += optionNamesFor(error.message);
 }
 
-async function startNode({ handleSignals = false, ...options }: CreateNodeOptions, mayStart?: MayStart): Promise<Node> {
+async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<Node> {
+  const { handleSignals = all.server !== undefined, ...options } = all;
   if (typeof handleSignals !== 'boolean')
     throw new OptionError('handleSignals', 'handleSignals: must be true or false');
   const {
@@ -212,5 +215,6 @@ function mountedOptions(given: GivenOptions, path: string, server: AppServer): N
   const defaults = { console: false, relay: given.advertise === undefined };
   const complete = completeOptions({ ...defaults, ...given }, 'app', CREATE_NODE_ONLY_OPTIONS);
   checkSeeds(complete);
+  if (sharesPort({ server })) checkPm2(complete, process.env);
   return { ...complete, seeds: complete.seeds.map((seed) => seedUrl(seed, path, hasTls(server))) };
 }

@@ -116,8 +116,8 @@ export class Node extends AppCalls {
 
   /**
    * Shuts the node down gracefully. It hands over its data at once, gives your jobs and streams 5 s to finish, and then
-   * stops. Your server stays open. Call it before the process ends, or set `handleSignals`. Otherwise the other nodes
-   * treat the exit as a crash.
+   * stops. Your server stays open. Call it before the process ends, unless `handleSignals` is on and a signal ends it.
+   * Otherwise the other nodes treat the exit as a crash.
    */
   async close({ drain = true }: CloseOptions = {}): Promise<void> {
     return this.#lifecycle.gracefulStop.close(drain);

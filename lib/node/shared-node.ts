@@ -108,7 +108,7 @@ function start(path: string, { port, ...options }: CreateNodeOptions, forget: ()
     server.release();
     forget();
   };
-  const created = createNodeWhen({ ...options, handleSignals: options.handleSignals ?? true, server, path }, (node) => {
+  const created = createNodeWhen({ ...options, server, path }, (node) => {
     node.once('closed', () => {
       // a node that has failed, or that an operator has drained, keeps its path and must not be replaced
       if (!hasNode(server, path)) release();

@@ -10,7 +10,7 @@ const HEADERS = { ...SSE_HEADERS, 'cache-control': 'no-store, no-transform' };
 /**
  * Answers a request to your own route with a channel's messages as server-sent events. It checks no login. The header
  * `Last-Event-ID` overrides `after` and `last`, so an `EventSource` resumes at any server. The stream ends when the
- * reader leaves, `signal` aborts, or the node cannot serve. An invalid channel or position gets the status 400.
+ * reader leaves, `signal` aborts, or the node shuts down or cannot serve. An invalid channel or position gets the status 400.
  * @example
  * ```ts
  * import { toEventStream } from 'halod';
@@ -25,7 +25,7 @@ export function toEventStream(
   options: Omit<StartOptions, 'state'> = {},
 ): Response {
   const after = request.headers.get('last-event-id');
-  const signals = options.signal ? [request.signal, options.signal] : [request.signal];
+  const signals = [request.signal, node.openStreams.eventStreamsSignal, ...(options.signal ? [options.signal] : [])];
   try {
     return new Response(node.eventStream(channel, after ? { after } : options, signals), { headers: HEADERS });
   } catch (error) {

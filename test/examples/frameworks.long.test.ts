@@ -162,6 +162,7 @@ async function deploy(t: ExecutionContext, app: FrameworkApp, framework: Framewo
     app.start(framework.start[index], {
       PORT: String(ports[index]),
       HALOD_SEED: ports.map((port) => `127.0.0.1:${port}`).join(),
+      HALOD_DATA: 'false',
       HALOD_API_KEY: KEY,
       HALOD_CONSOLE: 'true',
     });

@@ -23,7 +23,7 @@ const APP = `
   import { createServer } from 'node:http';
   import { createNode } from ${HALOD};
   const server = createServer((request, response) => response.end('the app')).listen(0, '127.0.0.1');
-  const { id, url } = await createNode({ server, env: true, handleSignals: true });
+  const { id, url } = await createNode({ server, env: true });
   console.log(JSON.stringify({ event: 'ready', id, url }));`;
 
 const COMMANDS = {

@@ -8,5 +8,5 @@ const server = createServer((_request, response) => {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOAD_MS);
   response.end();
 });
-await createNode({ server, env: true, handleSignals: true });
+await createNode({ server, env: true });
 server.listen(Number(process.argv[2]), '127.0.0.1');

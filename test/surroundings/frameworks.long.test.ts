@@ -83,7 +83,7 @@ async function develop(t: ExecutionContext, app: FrameworkApp, framework: Framew
 async function deploy(t: ExecutionContext, app: FrameworkApp, framework: Framework): Promise<void> {
   const first = await freePort(2);
   const second = first + 1;
-  const variables = { HALOD_SEED: `127.0.0.1:${first},127.0.0.1:${second}`, HALOD_API_KEY: KEY };
+  const variables = { HALOD_SEED: `127.0.0.1:${first},127.0.0.1:${second}`, HALOD_API_KEY: KEY, HALOD_DATA: 'false' };
   app.start(framework.start, { ...variables, PORT: String(first) });
   const leaving = app.start(framework.start, { ...variables, PORT: String(second) });
   await untilBothServe(first);

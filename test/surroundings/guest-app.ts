@@ -115,7 +115,7 @@ async function observe(server: Server, protocol: string, send: (socket: Socket) 
 }
 
 async function startNodes(servers: readonly Server[]): Promise<Node[]> {
-  const options = { apiKey, anonymous: true, handleSignals: true, slots: 16 };
+  const options = { apiKey, anonymous: true, slots: 16 };
   if (mount === 'createNode') return Promise.all(servers.map((server) => createNode({ ...options, server })));
   return mount === 'sharedNode' ? [await sharedNode(options)] : [];
 }

@@ -78,10 +78,3 @@ for (const [where, testThere, startThere] of [
     t.is((await app.history()).status, 200);
     await app.prints(/published/);
   });
-
-bunTest("in Bun, the app's signal handler runs at once, and its exit causes a warning", async (t) => {
-  const app = start(t, BUN, [APP], { NODE_FIRST: '1', EXITS: '1' });
-  await app.prints(/published/);
-  t.is(await app.terminate(), 7);
-  await app.prints(/exited before `handleSignals`/);
-});

@@ -1,6 +1,6 @@
 /**
  * An app that calls `sharedNode` after its server listens, as under Next.js. It prints its port, and "published" when its node
- * serves. `NODE_FIRST` reverses the order, and `EXITS` adds a handler for SIGTERM.
+ * serves. `NODE_FIRST` reverses the order.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -9,7 +9,6 @@ import { sharedNode } from '../../lib/index.js';
 
 const { env } = process;
 const options = { anonymous: true, slots: 64, preset: 'wan' } as const;
-if (env['EXITS']) process.once('SIGTERM', () => process.exit(7));
 if (env['NODE_FIRST']) await sharedNode(options);
 const server = createServer((_, response) => response.writeHead(404).end());
 await once(server.listen(Number(env['PORT'] ?? 0), '127.0.0.1'), 'listening');

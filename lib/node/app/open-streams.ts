@@ -1,4 +1,5 @@
-/** The streams that the app is writing through this node, so that a shutdown can wait for them and end the rest. */
+/** The streams that the app is writing or serving through this node, so that a shutdown can wait for them or end them. */
+import { setMaxListeners } from 'node:events';
 import { WritableStream } from 'node:stream/web';
 import { HalodError } from '../../base/errors.js';
 import type { ChannelWriter } from '../../writer/channel-writer.js';
@@ -8,10 +9,27 @@ const SHUT_DOWN = 'the server that was writing this stream has shut down';
 export class OpenStreams {
   /** For each open stream or source, the function that interrupts it. */
   readonly #open = new Set<() => void>();
-  readonly #nodeClosed: Promise<void>;
+  readonly #eventStreams = new AbortController();
+  #onHandedOver!: () => void;
+  /** Resolves once the node has closed, or serves only its app's last calls. */
+  readonly handedOver = new Promise<void>((resolve) => (this.#onHandedOver = resolve));
 
   constructor(nodeClosed: Promise<void>) {
-    this.#nodeClosed = nodeClosed;
+    void nodeClosed.then(this.#onHandedOver);
+    setMaxListeners(0, this.#eventStreams.signal);
+  }
+
+  /** Ends the streams of `toEventStream` when it aborts. */
+  get eventStreamsSignal(): AbortSignal {
+    return this.#eventStreams.signal;
+  }
+
+  endEventStreams(): void {
+    this.#eventStreams.abort();
+  }
+
+  onHandedOver(): void {
+    this.#onHandedOver();
   }
 
   get isBusy(): boolean {
@@ -19,8 +37,8 @@ export class OpenStreams {
   }
 
   /**
-   * Ends the channels with an error, which readers get at once. The app gets it only after the node has closed, because
-   * an unhandled rejection of its pipe would end the process in the middle of the handover.
+   * Ends the channels with an error, which readers get at once. The app gets it only after the handover, because
+   * an unhandled rejection of its pipe would end the process in the middle of that.
    */
   interrupt(): void {
     for (const interrupt of this.#open) interrupt();
@@ -46,7 +64,7 @@ export class OpenStreams {
       if (isEnding) return;
       const error = new HalodError('aborted', SHUT_DOWN);
       end(writer.abort(error)).catch(() => undefined);
-      interruption = this.#nodeClosed.then(() => Promise.reject(error));
+      interruption = this.handedOver.then(() => Promise.reject(error));
       interruption.catch(failStream);
     };
     this.#open.add(interrupt);

@@ -89,14 +89,8 @@ export class StandInServer extends Server {
     return this.#address;
   }
 
-  override unref(): this {
-    for (const server of this.#servers.keys()) server.unref();
-    return this;
-  }
-
-  override close(): this {
-    for (const server of this.#servers.keys()) if (server.listening) server.close();
-    return this;
+  get realServers(): AppServer[] {
+    return [...this.#servers.keys()];
   }
 
   #add(server: AppServer): void {

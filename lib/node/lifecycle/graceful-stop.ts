@@ -7,6 +7,7 @@ import { whenLeft } from '../process/events.js';
 import type { CoreRun } from './core-run.js';
 import type { NodeParts } from './parts.js';
 import { AppWork, type WorkInProgress } from './shutdown/app-work.js';
+import { Stay } from './shutdown/stay.js';
 import {
   announcesAbortedJoin,
   expectsSuccessor,
@@ -24,7 +25,7 @@ const DRAIN_GRACE_MS = TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs + 1_000;
 interface GracefulStopPorts {
   readonly state: NodeState;
   readonly isStopped: boolean;
-  readonly run: Pick<CoreRun, 'core' | 'opened'>;
+  readonly run: Pick<CoreRun, 'core' | 'opened' | 'links'>;
   readonly startup: Pick<Startup, 'disk'>;
   stop(): Promise<void>;
 }
@@ -36,9 +37,8 @@ export class GracefulStop {
   #appWork: AppWork | null = null;
   /** Publishes from before that are still queued in the intake. The time limit of the app's work does not apply to them. */
   #hasEarlierPublishes = false;
-  /** See `ShutDown`. Null unless that step is still to begin. */
-  #beforeStop: (() => Promise<void>) | null = null;
-  #awaitsBeforeStop = false;
+  /** Null unless the node stays for the app after its handover, as it does after a signal. */
+  #stay: Stay | null = null;
   #closing: Promise<void> | null = null;
   #draining: Promise<void> | null = null;
   /** When a graceful stop began. If this is null, the node stops without waiting for its pending webhooks. */
@@ -81,6 +81,7 @@ export class GracefulStop {
   }
 
   close(drain: boolean): Promise<void> {
+    this.#stay?.end();
     if (!drain) this.#since = null;
     if (!drain || !this.#isMember) return this.#lifecycle.stop();
     this.#closing ??= this.#closeNow();
@@ -88,7 +89,12 @@ export class GracefulStop {
   }
 
   drain(onFreed?: () => void): Promise<void> {
+    this.#stay?.end();
     if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
+    return this.#drainOnce();
+  }
+
+  #drainOnce(): Promise<void> {
     this.#draining ??= this.#drainNow();
     return this.#draining;
   }
@@ -98,6 +104,7 @@ export class GracefulStop {
   }
 
   giveUpAppWork(): void {
+    this.#stay?.end();
     this.#appWork?.giveUp();
   }
 
@@ -106,8 +113,9 @@ export class GracefulStop {
   }
 
   /** See `ShutDown`. */
-  shutDown(workMs: number, requests: WorkInProgress, beforeStop?: () => Promise<void>): Promise<void> {
+  shutDown(workMs: number, requests: WorkInProgress): Promise<void> {
     const { state, startup } = this.#lifecycle;
+    this.#parts.node.openStreams.endEventStreams();
     if (state === 'joining' && announcesAbortedJoin(this.#core, startup.disk?.restored ?? null)) return this.drain();
     if (!this.#isMember || this.#appWork !== null) return this.#closing ?? this.#draining ?? this.#lifecycle.stop();
     const { now } = this.#parts.scheduler;
@@ -117,24 +125,20 @@ export class GracefulStop {
     if (awaitsSuccessor())
       this.#parts.notice(`this node waits up to ${workMs / 1_000} s for another one to take over its data`);
     this.#finishAppWork(workMs, requests);
-    this.#beforeStop = beforeStop ?? null;
+    this.#stay = new Stay(this.#parts, () => this.#lifecycle.run);
     this.#closing = this.#closeNow(awaitsSuccessor);
-    return this.#closing;
+    return Promise.race([this.#stay.begun, this.#closing]);
   }
 
-  /** Call it repeatedly once the handover is complete. The first call begins `beforeStop`. */
+  /** Call it once the handover is complete. It may be called repeatedly. */
   mayStop(): boolean {
-    if (this.#beforeStop !== null) void this.#runBeforeStop(this.#beforeStop);
-    return !this.#awaitsBeforeStop;
-  }
-
-  async #runBeforeStop(beforeStop: () => Promise<void>): Promise<void> {
-    this.#beforeStop = null;
-    this.#awaitsBeforeStop = true;
-    // the app may exit in `beforeStop`
-    this.#warnOfLastCopy();
-    await beforeStop();
-    this.#awaitsBeforeStop = false;
+    if (this.#stay?.phase === 'planned') {
+      // the app may exit at any time from now on
+      this.#warnOfLastCopy();
+      this.#appWork?.giveUp();
+      this.#stay.begin();
+    }
+    return this.#stay?.phase !== 'begun';
   }
 
   /** Starts the time that the app has left, unless it is running already. */
@@ -155,8 +159,9 @@ export class GracefulStop {
     const mustWait = (): boolean => this.#isMember && (awaitsSuccessor() || (this.isAppBusy && !hasPeers(this.#core)));
     if (mustWait()) await waitWhile(mustWait);
     if (!this.#isMember) return this.#lifecycle.stop();
-    if (hasPeers(this.#core)) return this.drain();
-    if (!this.mayStop()) await waitWhile(() => !this.mayStop());
+    if (!hasPeers(this.#core) && !this.mayStop()) await this.#stay?.ended;
+    // checked again, because a node may have joined meanwhile
+    if (hasPeers(this.#core)) return this.#drainOnce();
     this.#warnOfLastCopy();
     await this.#parts.listeners.finishRequests();
     return this.#lifecycle.stop();
@@ -177,6 +182,7 @@ export class GracefulStop {
     this.#parts.listeners.closeAfterAnswers();
     this.#core.drain(this.#parts.scheduler.now());
     if (this.#core.state !== 'left') await left;
+    if (!this.mayStop()) await this.#stay?.ended;
     if (!this.#lifecycle.isStopped) this.#warnOfLastCopy();
     await this.#parts.listeners.finishRequests();
     await this.#otherWorkersEnded;

@@ -4,6 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { SurveyResult } from '../../core/clients/surveys.js';
 import type { Core } from '../../core/core.js';
 import type { HistoryResult } from '../../core/delivery/history/history-answer.js';
@@ -31,16 +32,31 @@ interface ReadQuota {
 
 export type CoreCall<T> = (core: Core, answer: ResultCallback<T>, now: number) => void;
 
+const coresThatHold = new WeakSet<Core>();
+
+/** From now on each call of this core keeps the process alive until it is answered, because its node may no longer do so. */
+export function holdProcessDuringCalls(core: Core): void {
+  coresThatHold.add(core);
+}
+
+/** Wraps the answer to a call of the core. */
+export function held<T>(core: Core, answer: Promise<T>): Promise<T> {
+  if (!coresThatHold.has(core)) return answer;
+  const timer = setTimeout(() => undefined, TIMEOUTS.publishDeadlineMs);
+  return answer.finally(() => clearTimeout(timer));
+}
+
 /**
  * Rejects with a HalodError if the core answers with an error or throws one.
  * @example await query<string[]>(context, (core, answer, now) => core.groupNames(answer, now))
  */
 export function query<T>(context: CoreAccess, ask: CoreCall<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
+  const answered = new Promise<T>((resolve, reject) => {
     const answer: ResultCallback<T> = (result) =>
       result.ok ? resolve(result.value) : reject(new HalodError(result.error.code, result.error.message));
     ask(context.core, answer, context.now());
   });
+  return held(context.core, answered);
 }
 
 /** Makes one attempt to store a message. A refusal does not reject the promise, because callers often retry. */
@@ -50,7 +66,10 @@ export function append(
   firstTriedAt: number,
   method: 'publish' | 'setKeyAsOwner' = 'publish',
 ): Promise<AppendResult> {
-  return new Promise((done) => context.core[method]({ firstTriedAt, done, ...message }, context.now()));
+  return held(
+    context.core,
+    new Promise((done) => context.core[method]({ firstTriedAt, done, ...message }, context.now())),
+  );
 }
 
 /**

@@ -29,6 +29,7 @@ export class Scheduler {
   readonly #stalls = new StallClock();
   #flushRequested = false;
   #running = false;
+  #keepsProcessAlive = true;
   /** The pause that is due after the present or next flush; 0 unless a write since the last flush was slow. */
   #pauseMs = 0;
   #pausesUntil = 0;
@@ -72,6 +73,12 @@ export class Scheduler {
   /** More connections may be waiting, among them peers and health checks. The flush waits for them. */
   onConnectionAccepted(): void {
     this.#acceptRun.onAccepted();
+  }
+
+  keepProcessAlive(keeps: boolean): void {
+    this.#keepsProcessAlive = keeps;
+    if (keeps) this.#timer?.ref();
+    else this.#timer?.unref();
   }
 
   /** Can be followed by another `start()`. */
@@ -118,6 +125,7 @@ export class Scheduler {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timerAt = wakeAt;
     this.#timer = setTimeout(this.#onTimer, Math.max(1, Math.ceil(wakeAt - this.now())));
+    if (!this.#keepsProcessAlive) this.#timer.unref();
   }
 
   /**

@@ -15,7 +15,7 @@ const recipe = (text) => blocks.find(({ code }) => code.includes(text)).code;
 const app = new Hono();
 const server = serve({ fetch: app.fetch, port: 0, hostname: '127.0.0.1' });
 const [history, ...seeds] = process.argv.slice(2);
-const node = await createNode({ server, seeds, anonymous: false, handleSignals: true, history: Number(history) });
+const node = await createNode({ server, seeds, anonymous: false, history: Number(history) });
 
 await evaluate(recipe('toEventStream('), { app, node, toEventStream, mayRead: (_request, room) => room === 'room:1' });
 const trpc = initTRPC.create();

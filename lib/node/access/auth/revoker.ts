@@ -15,6 +15,7 @@ import type { Core } from '../../../core/core.js';
 import { checkChannel, checkName, checkUser } from '../../../wire/names.js';
 import { IF_LOGGED_OUT, type Revocation } from '../../../wire/peer/revocations.js';
 import { WriteRetry } from '../../disk/write-retry.js';
+import { held } from '../../process/core-queries.js';
 import { RevocationFile } from './revocation-file.js';
 
 /** The options of `node.kick`. */
@@ -166,7 +167,7 @@ export class Revoker {
       const why = `the revocation applies, but this node could not store it, so a restart may undo it: ${error.message}`;
       throw new HalodError('unavailable', why);
     });
-    return result;
+    return held(core(), result);
   }
 }
 

@@ -60,10 +60,28 @@ export function intercept(
 
 /** The server's listeners get one of `EVENTS` only if `take` returns false. Returns a function that undoes this. */
 function takeEvents(server: AppServer, take: (args: ServerEvent | ExpectEvent) => boolean): () => void {
+  return wrapEmit(server, (args) => EVENTS.has(args[0]) && take(args as ServerEvent | ExpectEvent));
+}
+
+/** If the server closes before `ended` has settled, its event `close` waits for that, as it waits for an open connection. */
+export function delayCloseEvent(server: AppServer, ended: Promise<unknown>): void {
+  let hasClosed = false;
+  const undo = wrapEmit(server, ([event]) => {
+    hasClosed ||= event === 'close';
+    return event === 'close';
+  });
+  void ended.finally(() => {
+    undo();
+    // in a callback, an error of a listener is an uncaught exception, as it would be without a node
+    if (hasClosed) setImmediate(() => server.emit('close'));
+  });
+}
+
+function wrapEmit(server: AppServer, take: (args: unknown[]) => boolean): () => void {
   const ownEmit = Object.hasOwn(server, 'emit') ? server.emit : undefined;
   let hasEnded = false;
-  function emit(this: AppServer, ...args: ServerEvent | ExpectEvent): boolean {
-    if (!hasEnded && EVENTS.has(args[0]) && take(args)) return true;
+  function emit(this: AppServer, ...args: unknown[]): boolean {
+    if (!hasEnded && take(args)) return true;
     // the inherited method is looked up each time, because a tracer may replace it later
     return Reflect.apply(ownEmit ?? (Object.getPrototypeOf(server) as AppServer).emit, this, args);
   }

@@ -1,16 +1,12 @@
-/** Counts the app's own open requests. Those for the node never reach a listener of the server (server-mount.ts). */
+/** Tracks the app's own open requests. Those for the node never reach a listener of the server (server-mount.ts). */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AppServer } from '../../entrances/server/embedding.js';
 import type { WorkInProgress } from './app-work.js';
-
-/** A GET that lasts longer is probably a long poll or a stream, which only the app's signal handler would end. */
-const GETS_MS = 2_000;
 
 export class AppRequests implements WorkInProgress {
   readonly #server: AppServer | undefined;
   readonly #open = new Set<ServerResponse>();
   #closesConnections = false;
-  #waitsForGetsUntil = Number.POSITIVE_INFINITY;
   #lastArrivalAt = Number.NEGATIVE_INFINITY;
 
   constructor(server: AppServer | undefined) {
@@ -19,18 +15,13 @@ export class AppRequests implements WorkInProgress {
   }
 
   get isBusy(): boolean {
-    if (performance.now() < this.#waitsForGetsUntil) return this.#open.size > 0;
-    return [...this.#open].some(({ req }) => req.method !== 'GET');
+    for (const { req } of this.#open) if (!isEventSource(req)) return true;
+    return false;
   }
 
   /** When the last request of a shutdown has arrived. */
   get lastArrivalAt(): number {
     return this.#lastArrivalAt;
-  }
-
-  /** For when the app's signal handlers wait for the requests. */
-  limitWaitForGets(): void {
-    this.#waitsForGetsUntil = performance.now() + GETS_MS;
   }
 
   /** From now on each answer closes its connection, so that the client's next request can go to another instance. */
@@ -43,19 +34,28 @@ export class AppRequests implements WorkInProgress {
     this.#server?.off('request', this.#onRequest);
   }
 
-  readonly #onRequest = ({ method, headers }: IncomingMessage, response: ServerResponse): void => {
+  readonly #onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+    if (response.closed) return;
     if (this.#closesConnections) closeAfter(response);
-    // an `EventSource` never finishes, and reconnects by itself
-    if (response.closed || (method === 'GET' && headers.accept === 'text/event-stream')) return;
-    if (this.#closesConnections) this.#lastArrivalAt = performance.now();
+    if (this.#closesConnections && !isEventSource(request)) this.#lastArrivalAt = performance.now();
     this.#open.add(response);
     response.once('close', () => this.#open.delete(response));
   };
 }
 
-/** A connection that stays open would also keep the app's `server.close` waiting. */
+/** Such a request never finishes, and its sender reconnects by itself. */
+function isEventSource({ method, headers }: IncomingMessage): boolean {
+  return method === 'GET' && headers.accept === 'text/event-stream';
+}
+
+/**
+ * A connection that stayed open would keep the app's `server.close` waiting, and an `EventSource` would reconnect over it. The
+ * header alone is not enough, because a framework may replace it.
+ */
 function closeAfter(response: ServerResponse): void {
-  if (!response.headersSent) return void response.setHeader('connection', 'close');
-  const { socket } = response;
-  response.once('finish', () => socket?.end());
+  const { socket, httpVersionMajor } = response.req;
+  // in HTTP/2, other requests share the connection
+  if (httpVersionMajor > 1) return;
+  if (!response.headersSent) response.setHeader('connection', 'close');
+  response.once('finish', () => socket.end(() => socket.destroy()));
 }

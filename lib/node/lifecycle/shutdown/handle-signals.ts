@@ -1,6 +1,8 @@
 /** The option `handleSignals`: what a signal means for one node and for its app's server. */
 import type { EventEmitter } from 'node:events';
+import { StandInServer } from '../../app/stand-in-server.js';
 import type { AppServer } from '../../entrances/server/embedding.js';
+import { delayCloseEvent } from '../../entrances/server/intercept.js';
 import type { NodeEvents } from '../../process/events.js';
 import { AppRequests } from './app-requests.js';
 import type { WorkInProgress } from './app-work.js';
@@ -11,37 +13,40 @@ import { waitWhile } from './wait.js';
 const LATE_REQUEST_MS = 2_000;
 
 /**
- * Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. When an exit would
- * lose nothing, it calls `beforeStop`, and the node keeps serving calls until that resolves.
+ * Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. It resolves when an
+ * exit would lose nothing. The node then serves the app's calls until `close`, and no longer keeps the process alive.
  */
-export type ShutDown = (workMs: number, requests: WorkInProgress, beforeStop?: () => Promise<void>) => Promise<void>;
+export type ShutDown = (workMs: number, requests: WorkInProgress) => Promise<void>;
 
 /** Returns a function that undoes it, which also happens when the node has closed. */
 export function shutDownOnSignals(
-  node: EventEmitter<NodeEvents>,
+  node: EventEmitter<NodeEvents> & { close(): Promise<void> },
   shutDown: ShutDown,
   server: AppServer | undefined,
   workMs: number,
 ): () => void {
   const requests = new AppRequests(server);
+  let servers: readonly AppServer[] = [];
   let deadline = 0;
   const stopWatching = watchSignals({
-    shutDown: async (beforeStop, areHandlersWaiting) => {
+    handOver: async () => {
       deadline = performance.now() + workMs;
+      servers = server instanceof StandInServer ? server.realServers : server ? [server] : [];
       requests.closeAfterAnswers();
-      if (areHandlersWaiting) requests.limitWaitForGets();
-      // the server keeps listening meanwhile, because other nodes connect through it
-      await shutDown(workMs, requests, beforeStop);
+      const handedOver = shutDown(workMs, requests);
+      // many apps exit as soon as their server has closed
+      for (const each of servers) delayCloseEvent(each, handedOver);
+      await handedOver;
       // lets the process end even if the app's handler leaves the server open
-      server?.unref();
+      for (const each of servers) each.unref();
     },
     closeServer: () => {
-      if (server?.listening) {
-        server.close();
-        deadline = Math.max(deadline, requests.lastArrivalAt + LATE_REQUEST_MS);
-      }
+      // the server has kept listening until now, because other nodes connect through it
+      for (const each of servers) if (each.listening) each.close();
+      deadline = Math.max(deadline, requests.lastArrivalAt + LATE_REQUEST_MS);
       return waitWhile(() => requests.isBusy && performance.now() < deadline);
     },
+    closeNode: () => node.close(),
   });
   const stop = (): void => {
     stopWatching();

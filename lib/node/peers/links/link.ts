@@ -167,6 +167,11 @@ export class PeerLink {
     if (role === 'listener') this.#write(this.#handshake.hello);
   }
 
+  /** The link no longer keeps the process alive. */
+  unref(): void {
+    socketOf(this.#socket)?.unref();
+  }
+
   /** The other node; null until it has proved its identity. */
   get peer(): LinkPeer | null {
     return this.#peer;

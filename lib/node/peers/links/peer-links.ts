@@ -124,6 +124,7 @@ export class PeerLinks implements LinkOwner {
   /** Once a peer has accepted this process, gossip stops any earlier one with its identity, so this one must stay. */
   #wasAccepted = false;
   #stopped = false;
+  #keepsProcessAlive = true;
 
   constructor(self: LocalNode, ports: PeerLinksPorts, log: Log) {
     this.#self = self;
@@ -239,6 +240,12 @@ export class PeerLinks implements LinkOwner {
     for (const link of this.#all) link.reject(STOPPING_REFUSAL);
   }
 
+  /** Present and future links no longer keep the process alive. */
+  unref(): void {
+    this.#keepsProcessAlive = false;
+    for (const link of this.#up.values()) link.unref();
+  }
+
   /** Closes all links and ignores what has arrived on them. After a stall of this process, that is too old to handle. */
   terminateAll(): void {
     for (const link of this.#all) link.terminate();
@@ -284,6 +291,7 @@ export class PeerLinks implements LinkOwner {
     }
     this.#removeFromHandshakes(link);
     this.#up.set(peer.id, link);
+    if (!this.#keepsProcessAlive) link.unref();
     this.#wasAccepted = true;
     this.#backoff.delete(peer.id);
     this.#doubtedUntil.delete(peer.id);

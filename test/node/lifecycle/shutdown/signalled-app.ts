@@ -1,6 +1,9 @@
-/** An app with `handleSignals`. Its arguments are the name of its own signal handler, and further options as JSON. */
+/** An app with a node. Its arguments are the name of its own signal handler, and further options as JSON. */
+import { deepStrictEqual } from 'node:assert';
 import { createServer, get, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
+import { onExit } from 'signal-exit';
 import { createNode } from '../../../../lib/node/create-node.js';
 import { waitWhile } from '../../../../lib/node/lifecycle/shutdown/wait.js';
 
@@ -11,7 +14,7 @@ const server = createServer(async (request, response) => {
   // once the node has closed, the dials of its peers arrive here too
   if (request.url !== '/') return void response.writeHead(404).end();
   response.flushHeaders();
-  await node.publish('notes', await text(request));
+  await node.publish('notes', await text(request).catch(() => 'cut'));
   response.end('stored');
 }).listen(0, '127.0.0.1');
 
@@ -24,15 +27,24 @@ function answerSlowly(response: ServerResponse): void {
   }, 100);
 }
 
+/** During each call, nothing of the app keeps the process alive. */
+async function sayFarewell(): Promise<void> {
+  clearInterval(timer);
+  for (const pauseMs of [0, 200, 3_000]) {
+    await pause(pauseMs);
+    await node.publish('farewells', 'bye');
+    await node.history('farewells');
+    await node.disconnect('alice');
+  }
+}
+
 const HANDLERS: Readonly<Record<string, () => unknown>> = {
-  'exits at once': () => {
-    process.exit(7);
-    console.error('after the exit');
-  },
+  'exits at once': () => process.exit(7),
   'closes the server': () => server.close(() => process.exit(7)),
   'cleans up after the node': () => node.close().then(() => setTimeout(() => process.exit(7), 100)),
   'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
-  publishes: () => node.publish('farewells', 'bye').then(() => process.exit(7)),
+  'publishes and exits': () => node.publish('farewells', 'bye').then(() => process.exit(7)),
+  'publishes long after the server has closed': () => server.close(sayFarewell),
   'ends open requests': () => server.close(() => process.exit(7)).closeAllConnections(),
   'only stops its timer': () => clearInterval(timer),
 };
@@ -40,15 +52,13 @@ const timer = setInterval(() => undefined, 60_000);
 if (handler in HANDLERS) process.once('SIGTERM', HANDLERS[handler]!);
 if (handler === 'raises SIGINT after a clean-up')
   process.once('SIGINT', () => setTimeout(() => process.kill(process.pid, 'SIGINT'), 400));
-const removed = (): void => console.error('the removed handler');
-process.on('SIGTERM', removed);
-if (handler === 'is missing, and zone.js wraps all listeners') process.rawListeners = () => [() => undefined];
+if (handler.endsWith('signal-exit listens')) onExit(() => undefined);
 
-const node = await createNode({ server, handleSignals: true, ...JSON.parse(options) });
-process.off('SIGTERM', removed);
-if (handler === 'comes after the node') process.on('SIGTERM', HANDLERS['exits at once']!);
-if (handler === 'replaces all others') process.removeAllListeners('SIGTERM').on('SIGTERM', () => process.exit(7));
-if (handler === 'is hidden by zone.js') process.once('SIGTERM', HANDLERS['exits at once']!).listeners = () => [];
+const listeners = process.rawListeners('SIGTERM');
+const node = await createNode({ server, ...JSON.parse(options) });
+for (let i = 0; i < Number(process.env['MORE_NODES']); i++)
+  await createNode({ server: createServer().listen(0, '127.0.0.1'), ...JSON.parse(options) });
+if (!options.includes('handleSignals')) deepStrictEqual(process.rawListeners('SIGTERM').slice(1), listeners);
 if (process.env['STEADY_TRAFFIC']) {
   const url = new URL('/slow', node.url);
   const send = (): unknown => get(url, { agent: false }, (response) => response.resume()).on('error', () => undefined);
@@ -56,5 +66,4 @@ if (process.env['STEADY_TRAFFIC']) {
   process.on('exit', () => console.error(`${unanswered} unanswered`));
   await waitWhile(() => unanswered === 0);
 }
-process.stdin.on('data', () => process.exit(7)).unref();
 console.log(node.url);

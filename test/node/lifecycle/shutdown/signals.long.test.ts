@@ -1,27 +1,37 @@
 /** `handleSignals`, in real processes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { type IncomingMessage, request } from 'node:http';
+import { createServer, type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import type { GivenOptions } from '../../../../lib/config/options.js';
+import { type CreateNodeOptions, createNode } from '../../../../lib/node/create-node.js';
 import type { Node } from '../../../../lib/node/node.js';
-import { startNode, until, within } from '../../running.js';
+import { emptyFolder } from '../../../compat/stored.js';
+import { PATIENCE_MS } from '../../../process/started.js';
+import { startNode, TestSocket, until, within } from '../../running.js';
 
 const APP = fileURLToPath(new URL('signalled-app.js', import.meta.url));
 /** The time limit is longer than any wait of the tests, and the preset tolerates a busy machine. */
-const OPTIONS: GivenOptions = { slots: 64, preset: 'wan', drainTimeoutMs: 100_000 };
+const OPTIONS: GivenOptions = { anonymous: true, data: false, slots: 64, preset: 'wan', drainTimeoutMs: 100_000 };
 
-async function startApp(t: ExecutionContext, handler = 'none', options: GivenOptions = {}, variables = {}) {
+async function startApp(t: ExecutionContext, handler = 'none', options: CreateNodeOptions = {}, variables = {}) {
   const env = { ...process.env, NODE_ENV: 'production', ...variables };
   const child = spawn(process.execPath, [APP, handler, JSON.stringify({ ...OPTIONS, ...options })], { env });
   t.teardown(() => child.kill('SIGKILL'));
   let stderr = '';
   child.stderr.on('data', (chunk) => (stderr += chunk));
   const closed = once(child, 'close');
-  const url = String(await once(child.stdout, 'data')).trim();
+  const url = String(await within(once(child.stdout, 'data'), 'the URL', PATIENCE_MS)).trim();
   return { child, url, stderr: () => stderr, exitCode: async () => (await within(closed, 'the exit'))[0] };
+}
+
+async function startInServer(t: ExecutionContext): Promise<Node> {
+  const server = createServer().listen(0, '127.0.0.1');
+  const node = await createNode({ ...OPTIONS, server });
+  t.teardown(() => node.close({ drain: false }).then(() => void server.close()));
+  return node;
 }
 
 /** Resolves once the app has the request, with a function that finishes it. */
@@ -40,31 +50,72 @@ const hasMember = (node: Node, state: string): boolean => node.core.cluster().no
 
 for (const [handler, code] of [
   ['is missing', 0],
-  ['is missing, and zone.js wraps all listeners', 0],
-  ['exits at once', 7],
+  ['is missing, and signal-exit listens', 0],
   ['closes the server', 7],
   ['cleans up after the node', 7],
-  ['publishes', 7],
-  ['comes after the node', 7],
-  ['replaces all others', 7],
-  ['is hidden by zone.js', 7],
+  ['publishes long after the server has closed', 0],
   ['raises the signal again', 0],
   ['only stops its timer', 0],
 ] as const) {
-  test(`if the app's handler ${handler}, a request finishes during the handover, and the process ends`, async (t) => {
-    const app = await startApp(t, handler);
-    const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
-    const finish = await beginRequest(app.url);
+  // the node that starts later opens the link, and only a link that the app's server has accepted keeps that open
+  for (const first of ['app', 'peer']) {
+    test(`if the app's handler ${handler}, a request finishes, the node leaves, and the process ends (${first} first)`, async (t) => {
+      const earlier = first === 'peer' ? await startInServer(t) : null;
+      const app = await startApp(t, handler, earlier ? { seeds: [earlier.url] } : {});
+      const peer = earlier ?? (await startNode(t, { ...OPTIONS, seeds: [app.url] }));
+      const finish = await beginRequest(app.url);
+      app.child.kill('SIGTERM');
+      await until(() => hasMember(peer, 'draining'), 'the handover');
+      t.is(await finish(), 'stored');
+      t.is(await app.exitCode(), code, app.stderr());
+      t.true(hasMember(peer, 'left'));
+      t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
+      t.is((await peer.history('farewells')).messages.length, handler.startsWith('publishes') ? 3 : 0);
+      t.notRegex(app.stderr(), /HalodWarning/);
+    });
+  }
+}
+
+test("the app's listeners stay as they are, and one that exits at once loses nothing", async (t) => {
+  const app = await startApp(t, 'exits at once');
+  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+  await (await beginRequest(app.url))();
+  app.child.kill('SIGTERM');
+  t.is(await app.exitCode(), 7, app.stderr());
+  t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
+});
+
+for (const [handler, farewells] of [
+  ['exits at once', 0],
+  ['publishes and exits', 1],
+  ['publishes long after the server has closed', 3],
+] as const) {
+  test(`if the handler of a lone app ${handler}, its directory has all that was acknowledged`, async (t) => {
+    const data = await emptyFolder(t);
+    const app = await startApp(t, handler, { data });
+    await new TestSocket(t, `${app.url}/v1/ws?channel=notes`).waitFor('subscribed');
+    await (await beginRequest(app.url))();
     app.child.kill('SIGTERM');
-    await until(() => hasMember(peer, 'draining'), 'the handover');
-    t.is(await finish(), 'stored');
-    t.is(await app.exitCode(), code, app.stderr());
-    t.false(hasMember(peer, 'failed'));
-    t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
-    t.is((await peer.history('farewells')).messages.length, handler === 'publishes' ? 1 : 0);
-    t.notRegex(app.stderr(), /last copy|after the exit|removed handler|handleSignals/);
+    t.is(await app.exitCode(), farewells === 3 ? 0 : 7, app.stderr());
+    const next = await startNode(t, { ...OPTIONS, data });
+    t.like((await next.history('notes')).messages, [{ data: 'note' }]);
+    t.is((await next.history('farewells')).messages.length, farewells);
   });
 }
+
+test('many nodes of one process share one listener, and the process ends with the last of them', async (t) => {
+  const app = await startApp(t, 'none', {}, { MORE_NODES: '12' });
+  app.child.kill('SIGTERM');
+  t.is(await app.exitCode(), 0);
+  t.notRegex(app.stderr(), /MaxListeners/);
+});
+
+test('with `handleSignals: false`, a signal ends the process as it would without a node', async (t) => {
+  const app = await startApp(t, 'none', { handleSignals: false });
+  app.child.kill('SIGTERM');
+  await app.exitCode();
+  t.is(app.child.signalCode, 'SIGTERM');
+});
 
 test('a lone node waits for no event stream, and prints that it discards its data', async (t) => {
   const app = await startApp(t);
@@ -97,8 +148,8 @@ test('requests that arrive until the time is up are answered too', async (t) => 
   t.regex(app.stderr(), /^0 unanswered/m);
 });
 
-test('a handler does not wait for a long GET, and can use a lone node', async (t) => {
-  for (const handler of ['ends open requests', 'publishes']) {
+test('a handler can end a long GET, and use a lone node', async (t) => {
+  for (const handler of ['ends open requests', 'publishes and exits']) {
     const app = await startApp(t, handler, { drainTimeoutMs: 600_000 });
     await beginRequest(app.url, 'GET');
     app.child.kill('SIGTERM');
@@ -120,17 +171,6 @@ test('a SIGINT that the app raises after its clean-up ends the process', async (
   const app = await startApp(t, 'raises SIGINT after a clean-up');
   app.child.kill('SIGINT');
   t.true((await app.exitCode()) === 130 || app.child.signalCode === 'SIGINT');
-});
-
-test('an exit during the shutdown takes effect at once, with a warning that names the option', async (t) => {
-  const app = await startApp(t);
-  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
-  await beginRequest(app.url);
-  app.child.kill('SIGTERM');
-  await until(() => hasMember(peer, 'draining'), 'the handover');
-  app.child.stdin.write('exit');
-  t.is(await app.exitCode(), 7);
-  t.regex(app.stderr(), /exited before `handleSignals`/);
 });
 
 test('a node whose only peer has just left waits for a successor', async (t) => {
