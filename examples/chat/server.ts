@@ -2,6 +2,7 @@
  * A chat with rooms behind a login. Start as many servers as you like, with each other's addresses in HALOD_SEED and the same
  * HALOD_CLUSTER_SECRET. A browser can use any of them.
  */
+import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import cookieSession from 'cookie-session';
@@ -14,10 +15,9 @@ const page = fileURLToPath(new URL('page.js', import.meta.url));
 const { outputFiles } = await build({ entryPoints: [page], bundle: true, format: 'esm', write: false });
 
 const app = express().use(sessionMiddleware, express.json());
-const server = app.listen(Number(process.env['PORT'] ?? 3000));
+const server = createServer(app);
 const halod = await createNode({
   server,
-  handleSignals: true,
   env: true, // reads the HALOD_… variables
   use: sessionMiddleware, // gives `authenticate` the session
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
@@ -41,4 +41,8 @@ app.post('/kick', async (req, res) => {
   if (req.session!['user'] !== 'admin') return void res.sendStatus(403);
   res.json(await halod.kick(req.body.user, req.body.room, { for: '1h' }));
 });
-console.log(`http://localhost:${(server.address() as AddressInfo).port}`);
+
+halod.on('state', (state) => {
+  if (state === 'serving') console.log(`http://localhost:${(server.address() as AddressInfo).port}`);
+});
+server.listen(Number(process.env['PORT'] ?? 3000));

@@ -3,7 +3,7 @@ import fastify from 'fastify';
 import { createNode } from 'halod';
 
 const app = fastify();
-const node = await createNode({ server: app.server, anonymous: true, handleSignals: true }); // anyone may read
+const node = await createNode({ server: app.server, anonymous: true, env: true }); // anyone may read
 // runs Fastify's own `onClose` hooks
 process.once('SIGTERM', () => void app.close());
 

@@ -2,6 +2,7 @@
  * A chat with the AI SDK: `npm run build && node dist/examples/use-chat/server.js`. Open the printed URL in two tabs, and ask
  * "search, and count to 200". It saves no messages, so a reloaded page has only the newest question and its answer.
  */
+import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { convertToModelMessages, stepCountIs, streamText } from 'ai';
@@ -32,13 +33,16 @@ app.post('/api/chat', async (req, res) => {
   res.end();
 });
 
-const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
+const server = createServer(app);
 const node = await createNode({
   server,
-  handleSignals: true,
   env: true, // reads the HALOD_… variables
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
   authorize: ({ user }, _action, channel) => channel.startsWith(chatPrefix(user)),
 });
-console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+
+node.on('state', (state) => {
+  if (state === 'serving') console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+});
+server.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1');
