@@ -5,9 +5,9 @@ import type { Core } from '../../core/core.js';
 import type { NodeState } from '../../core/host/ports.js';
 import { whenLeft } from '../process/events.js';
 import type { CoreRun } from './core-run.js';
+import { LastCalls } from './last-calls.js';
 import type { NodeParts } from './parts.js';
 import { AppWork, type WorkInProgress } from './shutdown/app-work.js';
-import { Stay } from './shutdown/stay.js';
 import {
   announcesAbortedJoin,
   expectsSuccessor,
@@ -38,7 +38,7 @@ export class GracefulStop {
   /** Publishes from before that are still queued in the intake. The time limit of the app's work does not apply to them. */
   #hasEarlierPublishes = false;
   /** Null unless the node stays for the app after its handover, as it does after a signal. */
-  #stay: Stay | null = null;
+  #lastCalls: LastCalls | null = null;
   #closing: Promise<void> | null = null;
   #draining: Promise<void> | null = null;
   /** When a graceful stop began. If this is null, the node stops without waiting for its pending webhooks. */
@@ -81,7 +81,7 @@ export class GracefulStop {
   }
 
   close(drain: boolean): Promise<void> {
-    this.#stay?.end();
+    this.#lastCalls?.end();
     if (!drain) this.#since = null;
     if (!drain || !this.#isMember) return this.#lifecycle.stop();
     this.#closing ??= this.#closeNow();
@@ -89,7 +89,7 @@ export class GracefulStop {
   }
 
   drain(onFreed?: () => void): Promise<void> {
-    this.#stay?.end();
+    this.#lastCalls?.end();
     if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
     return this.#drainOnce();
   }
@@ -104,7 +104,7 @@ export class GracefulStop {
   }
 
   giveUpAppWork(): void {
-    this.#stay?.end();
+    this.#lastCalls?.end();
     this.#appWork?.giveUp();
   }
 
@@ -125,20 +125,20 @@ export class GracefulStop {
     if (awaitsSuccessor())
       this.#parts.notice(`this node waits up to ${workMs / 1_000} s for another one to take over its data`);
     this.#finishAppWork(workMs, requests);
-    this.#stay = new Stay(this.#parts, () => this.#lifecycle.run);
+    this.#lastCalls = new LastCalls(this.#parts, () => this.#lifecycle.run);
     this.#closing = this.#closeNow(awaitsSuccessor);
-    return Promise.race([this.#stay.begun, this.#closing]);
+    return Promise.race([this.#lastCalls.begun, this.#closing]);
   }
 
   /** Call it once the handover is complete. It may be called repeatedly. */
   mayStop(): boolean {
-    if (this.#stay?.phase === 'planned') {
+    if (this.#lastCalls?.phase === 'planned') {
       // the app may exit at any time from now on
       this.#warnOfLastCopy();
       this.#appWork?.giveUp();
-      this.#stay.begin();
+      this.#lastCalls.begin();
     }
-    return this.#stay?.phase !== 'begun';
+    return this.#lastCalls?.phase !== 'begun';
   }
 
   /** Starts the time that the app has left, unless it is running already. */
@@ -159,7 +159,7 @@ export class GracefulStop {
     const mustWait = (): boolean => this.#isMember && (awaitsSuccessor() || (this.isAppBusy && !hasPeers(this.#core)));
     if (mustWait()) await waitWhile(mustWait);
     if (!this.#isMember) return this.#lifecycle.stop();
-    if (!hasPeers(this.#core) && !this.mayStop()) await this.#stay?.ended;
+    if (!hasPeers(this.#core) && !this.mayStop()) await this.#lastCalls?.ended;
     // checked again, because a node may have joined meanwhile
     if (hasPeers(this.#core)) return this.#drainOnce();
     this.#warnOfLastCopy();
@@ -182,7 +182,7 @@ export class GracefulStop {
     this.#parts.listeners.closeAfterAnswers();
     this.#core.drain(this.#parts.scheduler.now());
     if (this.#core.state !== 'left') await left;
-    if (!this.mayStop()) await this.#stay?.ended;
+    if (!this.mayStop()) await this.#lastCalls?.ended;
     if (!this.#lifecycle.isStopped) this.#warnOfLastCopy();
     await this.#parts.listeners.finishRequests();
     await this.#otherWorkersEnded;

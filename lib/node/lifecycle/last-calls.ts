@@ -3,13 +3,13 @@
  * forwards to the other nodes if it has left a cluster. Nothing of it keeps the app's server from closing, or the process from
  * ending, except a call that is not answered yet.
  */
-import { holdProcessDuringCalls } from '../../process/core-queries.js';
-import type { CoreRun } from '../core-run.js';
-import type { NodeParts } from '../parts.js';
+import { holdProcessDuringCalls } from '../process/core-queries.js';
+import type { CoreRun } from './core-run.js';
+import type { NodeParts } from './parts.js';
 
 type Run = Pick<CoreRun, 'core' | 'opened' | 'links'>;
 
-export class Stay {
+export class LastCalls {
   readonly begun: Promise<void>;
   readonly ended: Promise<void>;
   readonly #parts: NodeParts;
