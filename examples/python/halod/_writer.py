@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-import secrets
+import os
 import time
 from base64 import b64encode
 from collections import deque
@@ -111,7 +111,7 @@ class ChannelWriter:
 
     async def _send(self, chunk: Any) -> None:
         fields = {"data": b64encode(chunk).decode(), "encoding": "base64"} if isinstance(chunk, bytes) else {"data": chunk}
-        fields["id"] = _CHUNK_ID_PREFIX + secrets.token_urlsafe(8)
+        fields["id"] = _CHUNK_ID_PREFIX + os.urandom(8).hex()
         try:
             await publish_message(self._nodes, {**self._fields, **fields}, _PATIENCE_S)
         except HalodError as error:
