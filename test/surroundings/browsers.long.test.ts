@@ -79,6 +79,7 @@ async function startApp(t: ExecutionContext, scriptUrl = '/halod'): Promise<{ ur
 
 const WITH_COOKIES: CreateNodeOptions = {
   authenticate: ({ headers }: IncomingMessage) => (headers.cookie?.includes('user=ann') ? { user: 'ann' } : null),
+  usersMay: ['read:*', 'publish:*'],
 };
 const BEHIND_PROXY: CreateNodeOptions = { ...WITH_COOKIES, relay: true, trustProxy: ['loopback'] };
 
