@@ -90,7 +90,7 @@ export function coreOptions(
 
 /** The default zone. A cluster on the loopback address has one machine, and needs no name for it. */
 function machineOf(url: string): string {
-  const { hostname } = new URL(url);
+  const hostname = URL.canParse(url) ? new URL(url).hostname : '';
   if (['localhost', '127.0.0.1', '[::1]'].includes(hostname)) return '';
   return hostname.length <= LIMITS.zoneBytesMax ? hostname : digest64(hostname);
 }
