@@ -27,6 +27,8 @@ export interface PollContext extends CoreAccess {
 
 type HttpPollRequest = Omit<LongPollRequest, keyof Access> & { readonly access: Access };
 const NO_ERROR = null;
+/** A refresh may come between two polls, and only an answer tells the client of it. So for a while after one, polls are short. */
+const AFTER_REFRESH = { forMs: 3_000, waitMs: 500 };
 
 /** Resolves with the body of the answer. Stays pending if the client has already disconnected. @throws HalodError */
 export function poll(request: HttpPollRequest, context: PollContext, disconnected: AbortSignal): Promise<string> {
@@ -36,11 +38,13 @@ export function poll(request: HttpPollRequest, context: PollContext, disconnecte
   return new Promise((resolve, reject) => {
     if (disconnected.aborted) return;
     const askedAt = Math.floor(core.clock.at(context.now()));
+    const followsRefresh = askedAt - core.revocations.refreshedAt(user) < AFTER_REFRESH.forMs;
+    const waitMs = followsRefresh ? Math.min(rest.waitMs, AFTER_REFRESH.waitMs) : rest.waitMs;
     let timer: NodeJS.Timeout | undefined;
     const guard = <A extends unknown[]>(act: (...args: A) => void): ((...args: A) => void) =>
       boundary.guard(act, (refusal) => longPoll.finish(refusal.toBody()));
     const longPoll: LongPoll<string> = new LongPoll<string>(
-      { ...rest, user, grants, firstConnectedAt, info },
+      { ...rest, waitMs, user, grants, firstConnectedAt, info },
       {
         core: {
           channels: core.channels,
