@@ -40,7 +40,7 @@ const EXTENDED = [
   /^console\/demo/,
   /^sim\/(?:small-slices|month|presence|(?:delivery|ownership)\/sweep)/,
   /^(?:fairness|fuzz|replay)\/|\/scaler\.|^adapters\/socket-io-churn/,
-  /^surroundings\/(?:browsers|frameworks|oldest|runtimes)/,
+  /^surroundings\/(?:all-launchers|browsers|frameworks|oldest|runtimes)/,
   /^connectors\/(?:kafka|postgres|redis)/,
   /^node\/entrances\/(?:sockets|protocols\/centrifugo)\/|^cli\/workers/,
   /^process\/(?:descriptors|full-node|membership)/,

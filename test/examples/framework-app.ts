@@ -36,6 +36,8 @@ export interface AppCommand {
   readonly ended: Promise<number | null>;
   /** Signals all of its processes, as a terminal does. */
   kill(signal: NodeJS.Signals): void;
+  /** Signals only the process that was started, as a container's runtime does. */
+  killFirst(signal: NodeJS.Signals): void;
 }
 
 export class FrameworkApp {
@@ -67,6 +69,7 @@ export class FrameworkApp {
     const command = {
       output: '',
       ended: new Promise<number | null>((resolve) => child.once('close', resolve)),
+      killFirst: (signal: NodeJS.Signals): void => void child.kill(signal),
       kill(signal: NodeJS.Signals): void {
         try {
           if (!child.stdout.closed) process.kill(-child.pid!, signal);

@@ -3,13 +3,17 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
+import { until } from '../../bench/torture/harness/cluster.js';
+import { emptyFolder } from '../compat/stored.js';
 import { TestSocket, within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 
 /** Starts an example, and resolves with its URL, the first line that it prints. */
-async function run(t: ExecutionContext, name: string, signal?: AbortSignal): Promise<string> {
+async function run(t: ExecutionContext, name: string, signal?: AbortSignal, variables = {}): Promise<string> {
   const file = fileURLToPath(new URL(`../../examples/servers/${name}.js`, import.meta.url));
-  const child = spawn(process.execPath, [file], { env: { PORT: '0' }, stdio: ['ignore', 'pipe', 'inherit'] });
+  const env = { PORT: '0', ...variables };
+  const child = spawn(process.execPath, [file], { env, stdio: ['ignore', 'pipe', 'inherit'] });
   t.teardown(() => child.kill('SIGKILL'));
   signal?.addEventListener('abort', () => child.kill('SIGTERM'));
   const [line] = await within(once(child.stdout, 'data'), 'the URL', PATIENCE_MS);
@@ -34,6 +38,15 @@ for (const name of ['express', 'fastify', 'hono']) {
     t.is(copies, 1);
     t.like(await socket.waitFor('message'), { channel: 'news', data: { text: 'hi' } });
     t.is((await fetch(`${url}/elsewhere`)).status, 404);
+  });
+
+  test(`an app with ${name} answers a request that arrives while its node starts`, async (t) => {
+    const port = await freePort();
+    // the node looks for other nodes at first, and so starts slowly
+    const variables = { PORT: String(port), HALOD_SEED: `127.0.0.1:${port}`, HALOD_DATA: await emptyFolder(t) };
+    const send = () => post(`http://127.0.0.1:${port}/news`, { text: 'early' }).catch(() => undefined);
+    const [first] = await Promise.all([until('an answer', PATIENCE_MS, send), run(t, name, undefined, variables)]);
+    t.like(await first.json(), { channel: 'news' });
   });
 }
 

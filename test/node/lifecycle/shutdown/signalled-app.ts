@@ -1,6 +1,7 @@
 /** An app with a node. Its arguments are the name of its own signal handler, and further options as JSON. */
 import { deepStrictEqual } from 'node:assert';
 import { createServer, get, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { onExit } from 'signal-exit';
@@ -17,6 +18,10 @@ const server = createServer(async (request, response) => {
   await node.publish('notes', await text(request).catch(() => 'cut'));
   response.end('stored');
 }).listen(0, '127.0.0.1');
+
+/** Nuxt, for one, takes every connection without a request of the app for idle, also the links of other nodes. */
+const idle = new Set<Socket>();
+server.on('connection', (socket) => idle.add(socket)).on('request', ({ socket }) => idle.delete(socket));
 
 let unanswered = 0;
 function answerSlowly(response: ServerResponse): void {
@@ -41,6 +46,10 @@ async function sayFarewell(): Promise<void> {
 const HANDLERS: Readonly<Record<string, () => unknown>> = {
   'exits at once': () => process.exit(7),
   'closes the server': () => server.close(() => process.exit(7)),
+  'cuts idle connections': () => {
+    for (const socket of idle) socket.destroy();
+    server.close(() => process.exit(7));
+  },
   'cleans up after the node': () => node.close().then(() => setTimeout(() => process.exit(7), 100)),
   'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
   'publishes and exits': () => node.publish('farewells', 'bye').then(() => process.exit(7)),

@@ -52,6 +52,7 @@ for (const [handler, code] of [
   ['is missing', 0],
   ['is missing, and signal-exit listens', 0],
   ['closes the server', 7],
+  ['cuts idle connections', 7],
   ['cleans up after the node', 7],
   ['publishes long after the server has closed', 0],
   ['raises the signal again', 0],
