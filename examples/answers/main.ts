@@ -10,7 +10,8 @@ const RESTART_DELAY_MS = 3_000;
 const firstPort = Number(process.env['PORT'] ?? 3000);
 const ports = [firstPort, firstPort + 1];
 const urls = ports.map((port) => `http://127.0.0.1:${port}/halod`);
-const shared = { ...process.env, HALOD_API_KEY: crypto.randomUUID(), HALOD_SEED: urls.join() };
+// The instances keep the jobs in memory, and a restarted one gets them from the other.
+const shared = { ...process.env, HALOD_API_KEY: crypto.randomUUID(), HALOD_SEED: urls.join(), HALOD_DATA: 'false' };
 
 /** Resolves once the program has printed that it is ready. */
 async function run(name: string, args: readonly string[], env: object = {}): Promise<void> {
