@@ -294,13 +294,14 @@ export class PublishSender {
       // while the session's first message is unanswered, a later one may only have overtaken it
       if (publish.seq > 1 && queue.window[0]!.seq === 1) this.#backOff(queue, now);
       else queue.isBroken = true;
-    } else if (error.retry) {
+    } else if (error.retry && error.subcode !== 'claim-in-doubt') {
       publish.state = 'waiting';
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#deadlineAfterSuccess;
       if (!isRefusal(error)) publish.isNotStored = false;
       this.#backOff(queue, now);
     } else {
+      // A claim in doubt ends here too, or the channel's later messages would wait behind it for a whole partition.
       // `refused` means that the owner has not stored this message, and so none of the later ones either
       if (error.code === 'refused')
         for (const other of queue.window) if (other.seq >= publish.seq) other.isNotStored = true;

@@ -277,6 +277,16 @@ for (const [code, reported] of [
   });
 }
 
+test('a claim in doubt fails at once, so that the next message to its channel is sent', (t) => {
+  const { s, connection } = connected();
+  const claim = s.publish('a', '1');
+  const error = { ...plainError('unavailable').toBody(), subcode: 'claim-in-doubt' } as const;
+  answer(s, connection, takeFrames(s)[0]!, () => ({ error }));
+  t.deepEqual(claim.outcome, { error });
+  s.publish('a', '2');
+  t.like(takeFrames(s)[0]!.messages, [{ data: '2', seq: 1 }]);
+});
+
 for (const code of ['too-many', 'draining'] as const) {
   test(`an attempt that ended with \`${code}\` does not hide a later refusal`, (t) => {
     const { s, connection } = connected();
