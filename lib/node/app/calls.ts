@@ -90,7 +90,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   readonly #eventStreams = new Set<EventStream>();
   #rejectCalls: (error: HalodError) => void = () => {};
   #hasServed = false;
-  #isClosed = false;
+  #haveSubscriptionsEnded = false;
   #wantsPresence = false;
   #presenceObservedCore: Core | null = null;
 
@@ -106,6 +106,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       this.#rejectCalls = reject;
     });
     this.once('closed', () => this.endCalls());
+    // a route that streams a subscription would keep the app's server from closing
+    void this.openStreams.handedOver.then(() => this.#endSubscriptions());
     // the rejection must not count as unhandled if no call is waiting
     this.#whenServing.catch(() => undefined);
     // presence costs memory, so it is only tracked if the app listens for its events
@@ -121,10 +123,14 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   protected endCalls(): void {
     const closed = new HalodError('draining', this.stopReason);
     this.#rejectCalls(closed);
-    this.#isClosed = true;
     // if the node has served, the first promise was resolved, but later calls must fail
     this.#whenServing = Promise.reject(closed);
     this.#whenServing.catch(() => undefined);
+    this.#endSubscriptions();
+  }
+
+  #endSubscriptions(): void {
+    this.#haveSubscriptionsEnded = true;
     for (const subscription of [...this.#subscriptions, ...this.#patternSubscriptions]) subscription.close();
     this.#closeEventStreams();
   }
@@ -318,7 +324,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** Closes the subscription when the signal aborts. Returns false if that has happened, or the node has closed. */
   #closeWith(signal: AbortSignal | undefined, subscription: EventEmitter & { close(): void }): boolean {
     const close = (): void => subscription.close();
-    if (this.#isClosed || signal?.aborted) {
+    if (this.#haveSubscriptionsEnded || signal?.aborted) {
       // the caller must have time to listen for the end
       setImmediate(close);
       return false;
