@@ -7,7 +7,7 @@ export const channels = {
   /** `replies:USER` has a key for each question, whose value names the stream of its answer. */
   'replies:*': { schema: z.object({ stream: z.string() }), keyAge: '1d' },
   /** `answer:USER:QUESTION:ATTEMPT` has a message for each token. */
-  'answer:*': { schema: z.string(), history: 20_000, historyAge: '1d' },
+  'answer:*': { schema: z.string(), historyAge: '1d' },
 };
 
 declare module 'halod/client' {

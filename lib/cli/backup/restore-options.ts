@@ -1,7 +1,7 @@
 /** Chooses options with which a node keeps a whole backup: the options stored in the backup, raised where needed. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { readChannelPatterns } from '../../config/channel-rules.js';
+import { type ParsedChannelOptions, readChannelPatterns } from '../../config/channel-rules.js';
 import { DAY, MiB, SECOND } from '../../config/kinds.js';
 import { DEFAULTS, OPTIONS } from '../../config/options.js';
 import {
@@ -11,7 +11,7 @@ import {
   writeChannelPatterns,
 } from '../../config/storage-options.js';
 import { formatBytes } from '../../config/values.js';
-import { DEAD_LETTER_LIMITS, hasDeadLetterLimits } from '../../core/log/storage/dead-letter-limits.js';
+import { builtInLimitsOf, replacesBuiltInLimits, streamLimitsOf } from '../../core/log/storage/built-in-limits.js';
 import type { BackupContent } from '../../node/disk/backup-content.js';
 import { settingOf } from '../../wire/channel-settings.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
@@ -95,14 +95,11 @@ function raiseRetention(
   const options: Mutable<StorageOptions> = { ...base };
   const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
   const raised = new Set<Limit | 'above-maximum'>();
-  for (const [name, { messages, bytes, oldestAt, removedUpTo }] of content.channels) {
+  for (const [name, { messages, bytes, isStream, oldestAt, removedUpTo }] of content.channels) {
     const keepsNothing = settingOf(rules, name, 'history') === 0;
     const hasFixedRetention = name.startsWith(SOURCE_PREFIX);
     if (oldestAt === null || keepsNothing || hasFixedRetention || content.isKeptForGroup(name)) continue;
-    const builtIn = hasDeadLetterLimits(name, settingOf(rules, name, 'pattern'))
-      ? DEAD_LETTER_LIMITS
-      : { messages: 0, bytes: 0, ageMs: 0 };
-    const keptAnyway = { history: builtIn.messages, historyBytes: builtIn.bytes, historyAge: builtIn.ageMs };
+    const keptAnyway = keptWithoutOptions(name, isStream, rules);
     /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
@@ -121,6 +118,18 @@ function raiseRetention(
     raise('historyBytes', bytes, roundUp(bytes + 1, MiB));
   }
   return { options: { ...options, channels: writeChannelPatterns(rules) }, raised };
+}
+
+function keptWithoutOptions(
+  name: string,
+  isStream: boolean,
+  rules: readonly ParsedChannelOptions[],
+): Record<Limit, number> {
+  const byName = replacesBuiltInLimits(settingOf(rules, name, 'pattern')) ? undefined : builtInLimitsOf(name);
+  const isSetByRule = (limit: 'messages' | 'bytes'): boolean =>
+    settingOf(rules, name, limit === 'messages' ? 'history' : 'historyBytes') !== undefined;
+  const { messages = 0, bytes = 0, ageMs = 0 } = byName ?? (isStream ? streamLimitsOf(isSetByRule) : {});
+  return { history: messages, historyBytes: bytes, historyAge: ageMs };
 }
 
 function roundUp(value: number, unit: number): number {

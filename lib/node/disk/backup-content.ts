@@ -21,6 +21,7 @@ const BITS_PER_WORD = 30;
 export interface ChannelContent {
   messages: number;
   bytes: number;
+  isStream: boolean;
   /** The time of the oldest entry, in ms since 1970; null if the channel has no history. */
   oldestAt: number | null;
   /** Some node has removed all entries up to this time. */
@@ -115,6 +116,7 @@ export class BackupContent {
     tally.lastProducer = producer;
     if (entry.isMessage) tally.messages++;
     tally.bytes += entry.length;
+    tally.isStream ||= entry.isChunk;
     const storedAt = entry.stamp / STAMPS_PER_MS;
     tally.oldestAt = Math.min(tally.oldestAt ?? storedAt, storedAt);
   }
@@ -141,7 +143,16 @@ export class BackupContent {
   #tallyOf({ channel, slot }: Pick<EntryReader, 'channel' | 'slot'>): Tally {
     const known = this.#channels.get(channel);
     if (known !== undefined) return known;
-    const tally = { slot, messages: 0, bytes: 0, oldestAt: null, removedUpTo: 0, lastProducer: '', keys: null };
+    const tally = {
+      slot,
+      messages: 0,
+      bytes: 0,
+      isStream: false,
+      oldestAt: null,
+      removedUpTo: 0,
+      lastProducer: '',
+      keys: null,
+    };
     this.#channels.set(channel, tally);
     this.#memoryBytes += CHANNEL_BYTES + channel.length;
     return tally;
