@@ -23,7 +23,6 @@ const halod = await createNode({
   anonymous: ['room:*', 'answer:*'],
   data: false,
   ...options,
-  handleSignals: true,
 });
 
 app.post('/publish', async ({ body: { channel, data, key } }, res) => {

@@ -35,4 +35,16 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
     ],
   },
   { title: 'Replace `node.share`.', removes: ['export halod Node.share'] },
+  {
+    title: 'Remove ignored arguments from calls that delete or revoke.',
+    removes: [
+      'DELETE /v1/groups/{name}',
+      'DELETE /v1/history',
+      'DELETE /v1/history/{channel}',
+      'DELETE /v1/history/{channel}/{id}',
+      'POST /v1/disconnect',
+      'POST /v1/kick',
+      'POST /v1/revoke',
+    ].flatMap((route) => ['age', 'from', 'user'].map((name) => `route ${route} ?${name}:`)),
+  },
 ];

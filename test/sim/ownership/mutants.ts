@@ -85,7 +85,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   {
     name: 'a joining node that must leave becomes draining',
     file: 'lifecycle',
-    find: 'if (isNewcomer)',
+    find: 'if (hasNoSlots)',
     replace: 'if (false)',
     rule: 'a newcomer owns nothing',
     scenarios: 'churn',
