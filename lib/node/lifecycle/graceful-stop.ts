@@ -132,6 +132,8 @@ export class GracefulStop {
 
   /** Call it once the handover is complete. It may be called repeatedly. */
   mayStop(): boolean {
+    // a node that has left can only forward calls, so without another node they would wait in vain
+    if (this.hasDrainBegun && !hasStayingPeer(this.#core)) this.#lastCalls?.end();
     if (this.#lastCalls?.phase === 'planned') {
       // the app may exit at any time from now on
       this.#warnOfLastCopy();

@@ -104,6 +104,18 @@ for (const [handler, farewells] of [
   });
 }
 
+test('if all nodes stop together, a last call fails at once instead of keeping the process', async (t) => {
+  const app = await startApp(t, 'publishes long after the server has closed');
+  const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
+  const finish = await beginRequest(app.url);
+  app.child.kill('SIGTERM');
+  await until(() => hasMember(peer, 'draining'), 'the handover');
+  await peer.close();
+  await finish();
+  t.is(await app.exitCode(), 1);
+  t.regex(app.stderr(), /the node was closed/);
+});
+
 test('many nodes of one process share one listener, and the process ends with the last of them', async (t) => {
   const app = await startApp(t, 'none', {}, { MORE_NODES: '12' });
   app.child.kill('SIGTERM');
