@@ -14,11 +14,12 @@ export interface Balancer {
 export async function balance(t: ExecutionContext, ports: readonly number[]): Promise<Balancer> {
   const sent: string[] = [];
   const upgrades: number[] = [];
-  const clients = new Set<Socket>();
+  const sockets = new Set<Socket>();
   let attempts = 0;
   const forward = (client: Socket, triesLeft: number): void => {
     const port = ports[attempts++ % ports.length]!;
     const node = connect(port, '127.0.0.1');
+    sockets.add(node);
     let isConnected = false;
     node.once('connect', () => {
       isConnected = true;
@@ -30,14 +31,14 @@ export async function balance(t: ExecutionContext, ports: readonly number[]): Pr
     node.on('close', () => (isConnected || triesLeft === 1 ? client.destroy() : forward(client, triesLeft - 1)));
   };
   const server = createServer((client) => {
-    clients.add(client.on('error', () => client.destroy()));
+    sockets.add(client.on('error', () => client.destroy()));
     forward(client, ports.length);
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.teardown(() => {
     server.close();
-    for (const socket of clients) socket.destroy();
+    for (const socket of sockets) socket.destroy();
   });
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, sent, upgrades };
 }
