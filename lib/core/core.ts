@@ -272,9 +272,15 @@ export class Core {
     this.channels.onPeerDown(peer, now);
     this.#inbox.onPeerEvent(peer, 'link-down', now);
     this.#parts.deploys.onLinkDown(peer, why);
-    if (why === 'refused') this.#parts.absentMembers.onRefused(peer);
+    if (why === 'refused') this.#onRefused(peer);
     this.membership.onLinkDown(peer, why, now);
     this.#afterInput(now);
+  }
+
+  #onRefused(peer: NodeId): void {
+    const { absentMembers, repairs } = this.#parts;
+    if (absentMembers.mayBeOtherHalf(peer)) repairs.checkSoon();
+    absentMembers.onRefused(peer);
   }
 
   /** This node sent the peer a frame a while ago, and has received nothing from it since. */

@@ -32,6 +32,10 @@ interface Absence {
   hasEnded: boolean;
   /** Its link closed while it still answered. */
   readonly hasHungUp: boolean;
+  /** It fell silent as the other node of a pair. It may have found new peers too, so new nodes on this side prove nothing. */
+  isOtherHalf: boolean;
+  /** This node was still joining, so only the repair of the absence shows that the member is not the other half of a pair. */
+  readonly precedesJoin: boolean;
   /** It was stopped together with this node's previous process, and may have gone on to acknowledge writes alone. */
   readonly mayHaveStoppedLast: boolean;
 }
@@ -50,6 +54,7 @@ export class AbsentMembers {
   readonly #parts: AbsenceParts;
   /** This many nodes may hold the only copies of a value. With `acks` 1, the loss of a single node's values is accepted. */
   readonly #holdersMin: number;
+  readonly #areAbsencesRepaired: boolean;
   readonly #leaseMs: number;
   readonly #absences = new Map<NodeId, Absence>();
   #hasWarned = false;
@@ -57,6 +62,7 @@ export class AbsentMembers {
   constructor(parts: AbsenceParts, acks: number, leaseMs: number) {
     this.#parts = parts;
     this.#holdersMin = Math.max(2, acks);
+    this.#areAbsencesRepaired = acks > 1;
     this.#leaseMs = leaseMs;
     parts.timers.every(REVIEW_INTERVAL_MS, (now) => this.#review(now), NOT_URGENT);
   }
@@ -80,6 +86,12 @@ export class AbsentMembers {
     return this.#absences.has(id);
   }
 
+  /** Whether the member may be running as the other half of a pair. Its absence is then not repaired, which is how joiners know. */
+  mayBeOtherHalf(id: NodeId): boolean {
+    const absence = this.#absences.get(id);
+    return absence?.isOtherHalf === true && this.#mayBeRunning(absence);
+  }
+
   /** Another member has a new state. */
   onTransition(record: MemberRecord, from: MemberState | undefined, to: MemberState, now: number): void {
     const { id } = record;
@@ -94,9 +106,9 @@ export class AbsentMembers {
     const hasRestarted = to === 'joining' && from !== undefined && record.generation !== earlier?.record.generation;
     const isReturning = earlier !== undefined && earlier.state !== 'suspect' && to !== 'left';
     if (!isSilent && !hasRestarted && !isReturning) return void this.#absences.delete(id);
-    const { deploys, memberMemory, network } = this.#parts;
+    const { deploys, membership, memberMemory, network } = this.#parts;
     const keepsEnd = earlier?.hasEnded === true && (!isSilent || earlier.state === 'suspect');
-    this.#absences.set(id, {
+    const absence: Absence = {
       record,
       state: to,
       changedAt: now,
@@ -104,7 +116,13 @@ export class AbsentMembers {
       hasEnded: hasRestarted || keepsEnd || network.isRefusing(id),
       hasHungUp: deploys.hasHungUp(id),
       mayHaveStoppedLast: memberMemory.hasStoppedWithPreviousProcess(record) || earlier?.mayHaveStoppedLast === true,
-    });
+      isOtherHalf: earlier?.isOtherHalf ?? false,
+      precedesJoin:
+        isSilent && this.#areAbsencesRepaired && (earlier?.precedesJoin ?? membership.self.state === 'joining'),
+    };
+    this.#absences.set(id, absence);
+    if (isSilent && absence.hasJoined && membership.self.state !== 'joining')
+      absence.isOtherHalf ||= this.#presentCount === 1 && this.#holders.length === 1;
   }
 
   /** The member's address has refused a connection. It may fall silent afterwards, as that of a deleted container does. */
@@ -134,25 +152,32 @@ export class AbsentMembers {
     if (state === 'alive' || state === 'draining') return now - absence.changedAt >= this.#leaseMs;
     if (state === 'suspect' || state === 'joining') return false;
     if (membership.recordOf(record.id) === undefined || hasSuccessor(record, membership.members())) return true;
-    if (state === 'failed') return !absence.mayHaveStoppedLast && repairs.isRepaired(record.id);
+    if (state === 'failed')
+      return !absence.mayHaveStoppedLast && !this.mayBeOtherHalf(record.id) && repairs.isRepaired(record.id);
     if (!membership.isGone(record.id)) return false;
     // The old and the new nodes of a deploy may forget each other in a partition. The old ones then leave the claims to the new
-    // ones, which grant them if they have seen their links close, or miss only one node.
+    // ones, which grant them if they have seen their links close, or outnumber a single old node.
     if (record.generation < membership.self.generation || !this.#mayBeRunning(absence)) return true;
-    return !(absence.hasHungUp || this.#presentCount === 1) || !this.#isInDoubt;
+    const mayHaveMajority = this.#presentCount === 1 && this.#absences.size > 1;
+    return !(absence.hasHungUp || mayHaveMajority) || !this.#isInDoubt;
   }
 
   get #isInDoubt(): boolean {
     if (this.#absences.size === 0) return false;
     const absences = [...this.#absences.values()];
-    const holders = absences.filter(({ hasJoined }) => hasJoined);
+    const holders = this.#holders;
     if (holders.length >= this.#holdersMin || holders.some((absence) => absence.mayHaveStoppedLast)) return true;
+    if (holders.some((one) => (one.isOtherHalf || one.precedesJoin) && this.#mayBeRunning(one))) return true;
     // by the same rule, another side refuses claims if it misses this many nodes
     const present = this.#presentCount;
     if (present >= this.#holdersMin) return false;
     // nodes that were joining may have finished on the other side, but they grant no claims unless they are the majority
     const rivals = absences.filter((absence) => this.#mayBeRunning(absence));
     return rivals.length > present || (rivals.length === present && rivals.some(({ hasJoined }) => hasJoined));
+  }
+
+  get #holders(): Absence[] {
+    return [...this.#absences.values()].filter(({ hasJoined }) => hasJoined);
   }
 
   /** A node that drains is about to end, and leaves the claims to one that stays. */

@@ -91,6 +91,33 @@ for (const count of [2, 3, 5]) {
   });
 }
 
+test('the halves of a pair grant no claims after each has found a new node', (t) => {
+  const cluster = new KeyedCluster(2);
+  const [left, right] = cluster.nodes as [TestNode, TestNode];
+  split(cluster, [right]);
+  const [, newRight] = [left, right].map(({ index }) =>
+    cluster.start({ seeds: [index], channels: cluster.channels, slots: 16 }),
+  );
+  split(cluster, [right, newRight!]);
+  t.true(cluster.nodes.every(({ core }) => core.state === 'serving'));
+  for (const node of [left, right]) t.is(claim(cluster, node), 'unavailable');
+});
+
+test('the node that joins a pair after a crash grants claims, although it never sees the address refuse', (t) => {
+  const cluster = new KeyedCluster(2);
+  cluster.kill(cluster.nodes[1]!);
+  cluster.run(5_000);
+  cluster.vanish(cluster.nodes[1]!);
+  t.is(claim(cluster, cluster.add()), 'ok');
+});
+
+test('a single instance grants claims after the machine of its successor has vanished', (t) => {
+  const cluster = new KeyedCluster(1);
+  cluster.vanish(deploy(cluster, 1)[0]!);
+  cluster.run(NOTICED_MS);
+  t.is(claim(cluster, cluster.nodes[0]!), 'ok');
+});
+
 test('machines that vanish one after the other do not add up', (t) => {
   const cluster = new KeyedCluster(5);
   for (const node of cluster.nodes.slice(2)) {

@@ -169,6 +169,9 @@ class Judge {
         );
       case 'bad-request':
         return earlier.some(({ key, id }) => key !== undefined && id === write.target);
+      case 'unavailable':
+        // docs/faults.md: the lost nodes of a failed deploy look like the other side of a partition
+        return (write.ifAbsent && this.#timeline.hasLostNodesInDeploy(returnedAt)) || undefined;
       case 'overloaded':
         return this.#hasRefusingGroup && this.#work.mayBeFull(calledAt, returnedAt);
       case 'keys-full':

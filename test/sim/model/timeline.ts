@@ -112,6 +112,11 @@ export class Timeline {
     return this.#outages.some((outage) => (outage.killed ?? 0) >= min && overlaps(outage, from - noticeMs, to));
   }
 
+  /** By this time, a deploy has killed nodes, or its machines have vanished. */
+  hasLostNodesInDeploy(at: number): boolean {
+    return this.#outages.some(({ killed = 0, hasVanished, from }) => (killed > 0 || hasVanished) && from <= at);
+  }
+
   /** There was one fault at a time, or none, so the rules of precision apply. */
   isPrecise(from: number, to: number): boolean {
     return !this.overlappingFaults.some((period) => overlaps(period, from, to));

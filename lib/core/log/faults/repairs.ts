@@ -9,6 +9,7 @@
  */
 
 import type { NodeId } from '../../../wire/ids.js';
+import type { AbsentMembers } from '../../cluster/absent-members.js';
 import type { Member } from '../../cluster/membership/types.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { RepairFacts } from '../ports.js';
@@ -25,6 +26,10 @@ const RECHECK_MS_MIN = 50;
 
 type AbsenceKind = 'away' | 'repaired' | 'outlived' | 'replaced';
 
+interface RepairParts extends FaultParts {
+  readonly absentMembers: Pick<AbsentMembers, 'mayBeOtherHalf'>;
+}
+
 interface OpenRepair {
   readonly beganAt: number;
   /** The notes that say that it has ended. */
@@ -32,14 +37,14 @@ interface OpenRepair {
 }
 
 export class Repairs implements RepairFacts {
-  readonly #parts: FaultParts;
+  readonly #parts: RepairParts;
   readonly #notes: SharedNotes;
   readonly #recheck: Timer;
   #needsCheck = false;
   /** See `#awaitsRestart`. It is null from a restart until the first check. */
   #waitsUntil: number | null = 0;
 
-  constructor(parts: FaultParts, notes: SharedNotes) {
+  constructor(parts: RepairParts, notes: SharedNotes) {
     this.#parts = parts;
     this.#notes = notes;
     this.#recheck = parts.timers.create(() => this.checkSoon());
@@ -171,7 +176,8 @@ export class Repairs implements RepairFacts {
       if (member.state !== 'failed') return [];
       if (this.isRepaired(member.id)) return { beganAt: this.noteAway(member), results: [] };
       // the owners cannot copy what only absent members have, so they wait for as long as those may return
-      if (this.mayHaveOnlyCopies(member) && !this.#isReplaced(member.id)) return [];
+      const mayHaveMore = this.mayHaveOnlyCopies(member) || this.#parts.absentMembers.mayBeOtherHalf(member.id);
+      if (mayHaveMore && !this.#isReplaced(member.id)) return [];
       return { beganAt: this.noteAway(member), results: kinds.map((kind) => absenceNote(kind, member)) };
     });
   }

@@ -33,7 +33,8 @@ for (const [fault, nodes] of [
     cluster.isolate(home, ...(nodes > 3 ? [neighbour] : []));
     cluster.run(20_000);
     t.deepEqual(cluster.state(owner), {});
-    t.is(codeOf(cluster.set('b', 'bob', { ifAbsent: true }, owner)), 'ok');
+    t.is(codeOf(cluster.set('b', 'bob', { ifAbsent: true }, owner)), nodes > 3 ? 'unavailable' : 'ok');
+    if (nodes > 3) t.is(codeOf(cluster.set('b', 'bob', {}, owner)), 'ok');
     cluster.rejoin();
     if (session.state === 'closed') join(cluster, home);
     cluster.run(8_000);
