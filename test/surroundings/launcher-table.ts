@@ -74,9 +74,16 @@ export async function underPm2({ app, program }: Installed, settings: object): P
   const home = await mkdtemp(join(app.folder, '../pm2-'));
   // without this file and the variable, PM2 asks its makers' server for the newest version
   await writeFile(join(home, 'touch'), '');
-  const [script, ...args] = program.split(' ');
+  const [file, ...args] = program.split(' ');
+  // pm2-runtime passes its own arguments on to the app, and Next.js would take them for its folder
+  const script = join(home, 'app.mjs');
+  const path = JSON.stringify(join(app.folder, file!));
+  await writeFile(
+    script,
+    `process.argv = [process.execPath, ${path}, ...${JSON.stringify(args)}]; await import(${path});`,
+  );
   const config = join(home, 'apps.json');
-  const apps = [{ name: 'app', script, args, cwd: app.folder, exec_mode: 'cluster', instances: 1, ...settings }];
+  const apps = [{ name: 'app', script, cwd: app.folder, exec_mode: 'cluster', instances: 1, ...settings }];
   await writeFile(config, JSON.stringify({ apps }));
   return { line: `node ${PM2}-runtime ${config}`, variables: { PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: 'true' } };
 }
