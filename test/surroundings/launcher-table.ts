@@ -47,6 +47,12 @@ const NEXT_FILES = {
 };
 
 export async function install(t: ExecutionContext, framework: string): Promise<Installed> {
+  const installed = await installApp(t, framework);
+  await installed.app.run(`npm pkg set scripts.start='node ${installed.program}'`);
+  return installed;
+}
+
+async function installApp(t: ExecutionContext, framework: string): Promise<Installed> {
   if (framework !== 'next') return { app: await FrameworkApp.install(t, APPS), program: `${framework}.js` };
   const app = await FrameworkApp.install(t, 'examples/frameworks/next');
   await cp(join(ROOT, APPS, 'news.js'), join(app.folder, 'lib/news.js'));
@@ -62,10 +68,7 @@ export const LAUNCHERS = {
   node: async ({ program }) => ({ line: `node ${program}` }),
   tsx: async ({ program }) => ({ line: `tsx ${program}` }),
   // npm signals only the shell of its script, and not every shell passes that on
-  'npm start': async ({ app, program }) => {
-    await app.run(`npm pkg set scripts.start='node ${program}'`);
-    return { line: 'npm start', signalsAll: true };
-  },
+  'npm start': async () => ({ line: 'npm start', signalsAll: true }),
   PM2: (installed) => underPm2(installed, { wait_ready: true, listen_timeout: 120_000 }),
   Bun: async ({ program }) => ({ line: `${BUN} ${program}`, variables: { DO_NOT_TRACK: '1' } }),
 } satisfies Record<string, (installed: Installed) => Promise<Launch>>;
