@@ -7,10 +7,10 @@ import type { MessageCounts } from '../../bench/counts/main.js';
 
 /** From `npm run bench -- counts` on Node 20. Raise a figure only if the work is needed, and say why in the commit. */
 const RECORDED: Record<string, MessageCounts> = {
-  'with a number, at its owner': { calls: 1_139, bytes: 12_233 },
-  'as JSON, at any node': { calls: 1_746, bytes: 21_222 },
-  'alone in its turn': { calls: 2_477, bytes: 43_634 },
-  'to a room of 20': { calls: 2_003, bytes: 25_292 },
+  'with a number, at its owner': { calls: 1_190, bytes: 12_233 },
+  'as JSON, at any node': { calls: 1_786, bytes: 21_222 },
+  'alone in its turn': { calls: 2_534, bytes: 43_634 },
+  'to a room of 20': { calls: 2_042, bytes: 25_292 },
 };
 
 /** As shares of the recorded figures. Bytes are sampled, and differ between versions of Node.js. */

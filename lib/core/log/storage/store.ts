@@ -429,7 +429,7 @@ export class ChannelStore {
     log.append(s, stamp, address);
     const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
-    if (!channel.isStream && entry.isChunk)
+    if (entry.isChunk && !channel.isStream)
       channel.setLimits(longerOf(channel.limits, this.limits.of(channel.name, /* isStream */ true)));
     channel.insert(address, part, entry, this.entries, now);
     if (entry.isEnd && !this.#isHiddenByOtherKind(stamp, other)) channel.onEnd(entry);
