@@ -44,8 +44,9 @@ export class TortureNode {
   static async start(settings: NodeSettings): Promise<TortureNode> {
     const { place, options, release, isVerbose = true } = settings;
     const main = release === undefined ? undefined : join(release, 'dist/lib/cli/main.js');
-    const inMemory = options.includes('--data') || !knowsNoData(release) ? [] : ['--no-data'];
-    const command = nodeCommand([...place.options, ...options, ...inMemory], main);
+    const given = [...place.options, ...options];
+    const inMemory = given.includes('--data') || !knowsNoData(release) ? [] : ['--no-data'];
+    const command = nodeCommand([...given, ...inMemory], main);
     const log: string[] = [];
     const onLog = (line: string) => {
       if (log.push(line) > LOG_LINES_KEPT) log.shift();
