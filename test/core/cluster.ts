@@ -131,6 +131,7 @@ export class TestCluster {
       zone?: string;
       deployment?: string;
       newcomerMs?: number;
+      bootstrap?: boolean;
       sessionsPerSecond?: number;
       clientsMax?: number;
       drainTimeoutMs?: number;
@@ -164,6 +165,7 @@ export class TestCluster {
           zone: options.zone ?? '',
           version: labelledVersion('0', options.deployment ?? ''),
           seeds: (options.seeds ?? []).map((i) => this.nodes[i]!.url),
+          bootstrap: options.bootstrap ?? false,
           timing: options.timing ?? TIMINGS.local,
         },
         table: { slots: options.slots ?? 64, copies: channels.copies, loadTolerance: 0 },

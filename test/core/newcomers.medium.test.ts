@@ -121,6 +121,14 @@ test('nodes that complete the copies of an empty cluster are no newcomers', (t) 
   t.is(newcomers(add(cluster, 1)), 1);
 });
 
+test('a node is in its own table once it serves, also if it has waited for others in vain', (t) => {
+  const cluster = new TestCluster();
+  cluster.kill(cluster.start());
+  const node = cluster.start({ ...OPTIONS, seeds: [0], bootstrap: true });
+  cluster.runUntil(() => node.core.state === 'serving', 20_000);
+  t.true(node.core.placement.listsAsLive(node.core.id));
+});
+
 test('a node that joins later does not vouch for nodes that had failed before', (t) => {
   const { cluster, old } = clusterOf(5);
   cluster.run(NEWCOMER_MS + 15_000);

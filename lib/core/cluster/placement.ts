@@ -103,9 +103,12 @@ export class Placement {
     return [...this.#table.members, ...(this.#nextTable?.members ?? [])].filter(({ live }) => live).map(({ id }) => id);
   }
 
-  /** Whether the members are now those of `nextTable`. */
+  /** Whether the members are now those of `nextTable`. A joiner may have found that it is no newcomer, which moves no slot. */
   get hasPlanComeTrue(): boolean {
-    return this.#tables.get(JSON.stringify(this.#tableMembers())) === this.#nextTable;
+    if (this.#nextTable === null) return false;
+    const describe = (members: readonly TableMember[]): string =>
+      JSON.stringify(members, ['id', 'weight', 'zone', 'live']);
+    return describe(withLimitedWeights(this.#tableMembers())) === describe(this.#nextTable.members);
   }
 
   /** Replaces `table` with the one for the current view of the members. Call `planNext` after it. */
