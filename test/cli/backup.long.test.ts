@@ -11,7 +11,7 @@ import { freePort } from '../../bench/harness/servers.js';
 import { frameOf } from '../../lib/node/disk/records.js';
 import type { Node } from '../../lib/node/node.js';
 import { testWithBash } from '../needs.js';
-import { call, post, startCluster, startNode, until } from '../node/running.js';
+import { call, post, startCluster, startNode, startTogether, until } from '../node/running.js';
 import { makeDirectory, recordsAt } from './backups.js';
 import { type Ended, type Running, run, start } from './running.js';
 
@@ -152,7 +152,7 @@ test('a node that has not found its cluster gives no backup', async (t) => {
 });
 
 test.serial('with one of three nodes down a backup is whole, and names that node', async (t) => {
-  const nodes = await startCluster(t, 3, { copies: 2 });
+  const nodes = await startTogether(t, 3, { copies: 2 });
   await fill(t, nodes[0]!);
   await nodes[2]!.close({ drain: false });
   await until(() => nodes[0]!.core.cluster().nodes.some(({ state }) => state === 'failed'), 'the failure');
@@ -224,7 +224,7 @@ testWithBash('backup and restore fail if their file cannot be written whole, and
 
 testWithBash('the command that restore prints keeps a history that exceeds every default', async (t) => {
   const channels = { "it's $big": { historyBytes: '4MiB' } };
-  const nodes = await startCluster(t, 3, {
+  const nodes = await startTogether(t, 3, {
     copies: 1,
     history: 2_000,
     historyMemory: 16 << 20,

@@ -2,6 +2,7 @@
 
 import type { ExecutionContext } from 'ava';
 import { type RawData, WebSocket } from 'ws';
+import { freePort } from '../../bench/harness/servers.js';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { type CreateNodeOptions, createNode } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
@@ -31,6 +32,16 @@ export async function startCluster(
 ): Promise<Node[]> {
   const nodes = [await startNode(t, options)];
   while (nodes.length < count) nodes.push(await startNode(t, { ...options, seeds: [nodes[0]!.url] }));
+  await untilSettled(nodes);
+  return nodes;
+}
+
+/** Like `startCluster`, but the nodes start at once. So none is a newcomer, which would hold a copy of every slot. */
+export async function startTogether(t: ExecutionContext, count: number, options: CreateNodeOptions): Promise<Node[]> {
+  const firstPort = await freePort(count);
+  const ports = Array.from({ length: count }, (_, i) => firstPort + i);
+  const seeds = ports.map((port) => `127.0.0.1:${port}`);
+  const nodes = await Promise.all(ports.map((port) => startNode(t, { ...options, port, seeds, insecure: true })));
   await untilSettled(nodes);
   return nodes;
 }

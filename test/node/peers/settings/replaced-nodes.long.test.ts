@@ -11,11 +11,10 @@ test('a retry is answered at once although two former identities are failed memb
   const channels = Array.from({ length: 9 }, (_, i) => `room:${i}`);
   const setAll = () => Promise.all(channels.map((name) => first.publish(name, 1, { id: 'once', key: 'topic' })));
   await setAll();
-  for (const [i, node] of others.entries()) {
-    await node.close({ drain: false });
-    await join(Number(new URL(node.url).port));
-    await until(() => first.core.channels.copies.failedMembers.length === i + 1, 'the old identity to fail');
-  }
+  // both fail before either is replaced, because a newcomer would forget the member that it has outlived
+  await Promise.all(others.map((node) => node.close({ drain: false })));
+  await Promise.all(others.map((node) => join(Number(new URL(node.url).port))));
+  await until(() => first.core.channels.copies.failedMembers.length === 2, 'the old identities to fail');
   await t.notThrowsAsync(setAll());
   for (const name of channels) t.is((await first.history(name)).messages.length, 1);
 });
