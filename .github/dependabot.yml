@@ -16,10 +16,6 @@ updates:
         dependency-type: development
         update-types: [minor, patch]
     ignore:
-      # These have to fit Node 20.
-      - { dependency-name: '@types/node', update-types: ['version-update:semver-major'] }
-      - { dependency-name: ava, update-types: ['version-update:semver-major'] }
-      - { dependency-name: commander, update-types: ['version-update:semver-major'] }
       # Tests and TypeDoc use the compiler API of version 6.
       - { dependency-name: typescript, update-types: ['version-update:semver-major'] }
 

@@ -20,12 +20,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [workflows, lint, types, package, site, python, test, nodes, long, extended]
+        stage: [workflows, lint, types, package, site, python, test, long, extended]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The tests install Debian's packages, create network namespaces and mount small disks.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size 1g
     steps:
       - uses: actions/checkout@v5
@@ -36,6 +36,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # Debian's Python is too old for the client.
+      - run: micromamba create --yes --quiet --prefix /opt/python --channel conda-forge python=3.15 && ln -s /opt/python/bin/python3 /usr/local/bin
       # Git and Firefox refuse a repository and a home directory that belong to another user.
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
       - run: .ci/run ${{ matrix.stage }}
@@ -55,7 +57,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       # The folder stands for all quick and medium tests.
       - run: npm test ./test

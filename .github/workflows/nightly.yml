@@ -31,7 +31,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run sim -- ${{ matrix.family }} --seeds ${{ matrix.seeds }} --from fresh --all
 
@@ -40,7 +40,7 @@ jobs:
     timeout-minutes: 60
     # The faults need network namespaces and mounts.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v5

@@ -67,7 +67,7 @@ export class LoadPublisher {
     createServer((socket) => {
       let rest = Buffer.alloc(0);
       socket.on('error', () => {});
-      socket.on('data', (data) => {
+      socket.on('data', (data: Buffer) => {
         rest = Buffer.concat([rest, data]);
         const whole = rest.length - (rest.length % (8 * apps));
         for (let app = 0; whole > 0 && app < apps; app++)
@@ -129,7 +129,7 @@ export class LoadPublisher {
   /** Publishes one message to each of the channels `from` to `to` (exclusive), at `rate` messages per second. */
   async sweep(from: number, to: number, rate: number): Promise<void> {
     const startedAt = performance.now();
-    for (let channel = from; channel < to; ) {
+    for (let channel = from; channel < to;) {
       await pause(SWEEP_INTERVAL_MS);
       const due = Math.min(to, from + ((performance.now() - startedAt) * rate) / 1e3);
       while (channel < due) this.#send(channel++);

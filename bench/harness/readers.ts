@@ -234,7 +234,7 @@ export class Readers {
 
   #deliver(reader: number, data: Buffer, start: number, end: number): void {
     const now = nowMicros();
-    for (let at = findPayload(data, start, end); at >= 0; ) {
+    for (let at = findPayload(data, start, end); at >= 0;) {
       const sequence = sequenceAt(data, at);
       const channel = channelAt(data, at);
       const app = Math.floor(channel / this.#setup.channels);

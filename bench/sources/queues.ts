@@ -6,7 +6,7 @@ import { createClient } from 'redis';
 import type { SourceOptions } from '../../lib/config/source.js';
 import { freePort } from '../harness/servers.js';
 import { until } from '../torture/harness/cluster.js';
-import { NODE_22, PASSWORD, type Server, startKafka, startPostgres, startRedis } from './servers.js';
+import { PASSWORD, type Server, startKafka, startPostgres, startRedis } from './servers.js';
 
 /** Goes to the channel `to:<to>`. */
 export interface Order {
@@ -295,20 +295,6 @@ export class KafkaQueue implements TestedQueue {
   }
 }
 
-/** On Node 20, the nodes that this process starts from now on run on Node 22, and the writer gets the one function that it lacks. */
-function loadKafka(): Promise<KafkaLibrary> {
-  if (!('withResolvers' in Promise)) {
-    process.execPath = NODE_22;
-    const withResolvers = (): object => {
-      const resolvers = {};
-      const promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
-      return { ...resolvers, promise };
-    };
-    Object.assign(Promise, { withResolvers });
-  }
-  return import('@platformatic/kafka');
-}
-
 async function connected<Q extends TestedQueue>(queue: Q): Promise<Q> {
   await queue.connect();
   return queue;
@@ -319,7 +305,9 @@ export const QUEUES = {
   redis: async () => connected(new RedisQueue(await startRedis())),
   kafka: async () => {
     const controllerPort = await freePort();
-    return connected(new KafkaQueue(await startKafka(1, controllerPort), controllerPort, await loadKafka()));
+    return connected(
+      new KafkaQueue(await startKafka(1, controllerPort), controllerPort, await import('@platformatic/kafka')),
+    );
   },
 } as const;
 

@@ -19,8 +19,7 @@ const HOST = '127.0.0.1';
 /** PostgreSQL does not run as root. */
 const NOBODY = 65_534;
 
-export const NODE_22 = join(INSTALLED, 'node/bin/node');
-export const ARE_INSTALLED = existsSync(NODE_22);
+export const ARE_INSTALLED = existsSync(join(INSTALLED, 'kafka'));
 export const HOW_TO_INSTALL = 'run bench/sources/install as root on Debian';
 export const PASSWORD = 'open/sesame';
 

@@ -1,5 +1,5 @@
 # Built from the root of the repository: docker build -t halod -f examples/deploy/Dockerfile .
-ARG NODE=node:22-alpine
+ARG NODE=node:26-alpine
 
 # This stage runs on the builder's own processor, because npm can crash or hang under QEMU.
 FROM --platform=${BUILDPLATFORM:-linux} ${NODE} AS build

@@ -26,7 +26,7 @@ export async function positionNow(node: Node, channel: string): Promise<string> 
   const calledAt = performance.now();
   // −1, because nodes round times down
   const byMachine = Date.now() - 1;
-  for (let failures = 0; failures < FAILURES_MAX; ) {
+  for (let failures = 0; failures < FAILURES_MAX;) {
     try {
       const byCluster = await clusterTimeAt(node, calledAt);
       if (byCluster === undefined) return 'now';
@@ -55,7 +55,7 @@ async function clusterTimeAt(node: Node, moment: number): Promise<number | undef
 
 /** The position of the last message before `time`, or `start` if there is none. */
 async function positionAt(node: Node, channel: string, time: number): Promise<string> {
-  for (let { messages } = await node.history(channel); messages.length > 0; ) {
+  for (let { messages } = await node.history(channel); messages.length > 0;) {
     const earlier = messages.findLast((message) => message.time < time);
     if (earlier !== undefined) return earlier.position;
     ({ messages } = await node.history(channel, { before: messages[0]!.position }));

@@ -171,7 +171,7 @@ export class ValueChannel<T> {
     const assembler = new Assembler<T>();
     assembler.startAt(start);
     let isPastPosition = id === undefined;
-    for (let after = start, last: WireMessage | undefined; ; ) {
+    for (let after = start, last: WireMessage | undefined; ;) {
       const { messages, gap, position: next } = await this.#node.history(this.#channel, { after, limit: HISTORY_PAGE });
       if (gap) return null;
       for (const message of messages) {
@@ -278,8 +278,7 @@ class Assembler<T> {
 
 /** Whether the text has half of a surrogate pair, which UTF-8, and so `encode`, turns into U+FFFD. */
 export function hasLoneSurrogate(text: string): boolean {
-  // Node has this method since version 20, but the types of ES2023 lack it
-  return !(text as unknown as { isWellFormed(): boolean }).isWellFormed();
+  return !text.isWellFormed();
 }
 
 const packrWithoutToJson = new Packr({ useToJSON: false });

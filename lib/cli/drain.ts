@@ -55,7 +55,7 @@ async function startWatchedDrain(options: CommonOptions): Promise<Drain> {
     await openStream(options, '/v1/drain', { method: 'POST', headers: { 'halod-wait': '1' } }),
   );
   const lines = createInterface({ input })[Symbol.asyncIterator]();
-  const { id } = JSON.parse((await lines.next()).value) as Drain;
+  const { id } = JSON.parse((await lines.next()).value!) as Drain;
   return { id, freed: lines.next().catch(() => undefined) };
 }
 

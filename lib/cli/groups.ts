@@ -20,7 +20,7 @@ export async function runGroups(
 
 async function retryDeadLetters(name: string, options: CommonOptions): Promise<void> {
   let [retried, skipped] = [0, 0];
-  for (let after: string | null = ''; after !== null; ) {
+  for (let after: string | null = ''; after !== null;) {
     const page: RetriedPage = await call(options, `/v1/groups/${encodeURIComponent(name)}/retry`, { after });
     retried += page.retried;
     skipped += page.skipped;

@@ -1,5 +1,5 @@
 /** Reads the options of a command that name a node or hold a secret, by the same rules as a node reads its own. */
-import tls from 'node:tls';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import type { Command } from 'commander';
 import { readSecretsFile, readTyped } from '../config/typed.js';
 import { secretsIn } from '../config/values.js';
@@ -44,12 +44,7 @@ function preferCredentialFlag(command: Command): void {
   for (const name of givenIn('env')) command.setOptionValue(name, undefined);
 }
 
-/** Patches `tls` for the whole process: `fetch` has no option for a CA, and Node 20 lacks `setDefaultCACertificates`. */
+/** Applies to the whole process, because `fetch` has no option for a CA. */
 function trust(certificates: string): void {
-  const create = tls.createSecureContext;
-  tls.createSecureContext = (options) => {
-    const secure = create(options);
-    secure.context.addCACert(certificates);
-    return secure;
-  };
+  setDefaultCACertificates([...getCACertificates(), certificates]);
 }

@@ -93,7 +93,7 @@ export class CatchUp {
 
   async #readHistory(start: After): Promise<void> {
     const subscription = this.#subscription;
-    for (let after = start; !subscription.closed; ) {
+    for (let after = start; !subscription.closed;) {
       // defer deliveries already while waiting for the application to read its backlog
       this.#deferred = [];
       // `now` is requested at once, so that the request precedes the application's next publish

@@ -2,11 +2,8 @@
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/**
- * Node keeps a byte order mark in the first name. Node 20 also keeps the comment after such a mark, and any line without
- * `=`, in the name that follows. `ï»¿` is the mark after a tool has read it as Latin-1.
- */
-const MISREAD_NAME = /(?:^|\n)(?:\s|ï»¿)*(?:export\s+)?(HALOD_.*)$/;
+/** Node keeps a byte order mark in the first name. `ï»¿` is the mark after a tool has read it as Latin-1. */
+const MISREAD_NAME = /^(?:\s|ï»¿)*(?:export\s+)?(HALOD_.*)$/;
 
 /** A variable with a correct name wins, as the real environment wins over an env file. */
 export function withRepairedNames(environment: Environment): Environment {

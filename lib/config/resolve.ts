@@ -188,7 +188,7 @@ function checkEnvironment(environment: Environment): void {
     if (known.includes(joined))
       throw new OptionError(joined, `${joined} is part of the value of ${name}; put it on a line of its own`);
     if (!name.startsWith('HALOD_') || known.includes(name) || isFromKubernetes(name, value)) continue;
-    // Node 20 makes a name of a line without `=`, which may hold a secret
+    // in `NAME: secret=`, Node takes the secret for a part of the name
     const [before, after] = name.split(/[\s:]/);
     if (after !== undefined) throw new OptionError(before!, `${before}: write ${before}=… in the env file`);
     throw new OptionError(name, `unknown option ${name} in the environment${suggestion(name, known)}`);

@@ -97,7 +97,7 @@ export class ChannelState {
     const pages: History[] = [];
     const readerPosition = this.#source.position();
     // `state` asks for the first page, and `state-<version>` for the page after that version
-    for (let after: string | undefined = 'state'; after; ) {
+    for (let after: string | undefined = 'state'; after;) {
       const page: History = await this.#source.readPage(after);
       pages.push(page);
       after = page.more && `state-${page.messages[page.messages.length - 1]!.version}`;

@@ -82,7 +82,7 @@ export class PatternKeys {
 
   async #readPages(request: PageQuestion): Promise<WireMessage[]> {
     const pages: (readonly WireMessage[])[] = [];
-    for (let after: string | undefined = 'state'; after; ) {
+    for (let after: string | undefined = 'state'; after;) {
       const { messages, more, position }: PageAnswer = await this.#ask({ ...request, after });
       pages.push(messages);
       // the next page of a pattern follows a position, and that of one channel follows a version

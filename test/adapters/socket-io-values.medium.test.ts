@@ -1,7 +1,7 @@
 /** Whatever an app puts into events, rooms and `socket.data`. */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { unpack } from 'msgpackr';
 import { original, portable } from '../../lib/adapters/socket.io/values.js';
 import { encode } from '../../lib/adapters/value-channel.js';
@@ -15,7 +15,7 @@ function warningsOf(node: Node): string[] {
   return warnings;
 }
 
-test('an event has the same JSON after its way to another server', (t) => {
+test('an event has the same JSON after its way to another server', async (t) => {
   const key = fc.oneof(fc.string(), fc.constantFrom('__proto__', 'toJSON', 'constructor', 'exact', '\udc00'));
   const odd = fc.constantFrom(Symbol('odd'), () => 1, /a/, new Error('oops'), new URL('http://a/'), Object('boxed'));
   const values = [fc.string(), fc.double(), fc.date(), fc.constant('cut \ud83d'), odd];
@@ -24,7 +24,7 @@ test('an event has the same JSON after its way to another server', (t) => {
     const arrived = original(unpack(encode(portable({ packet: [value] }, true))));
     return isDeepStrictEqual(JSON.parse(JSON.stringify(arrived)), JSON.parse(JSON.stringify({ packet: [value] })));
   };
-  t.notThrows(() => fc.assert(fc.property(anything, isSame), { seed: 27_182, numRuns: 1_000 }));
+  await t.notThrowsAsync(fc.assert(fc.property(anything, isSame), { seed: 27_182, numRuns: 1_000 }));
 });
 
 for (const [mode, options] of MODES) {

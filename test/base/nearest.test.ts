@@ -1,6 +1,6 @@
 /** Suggestions for misspelt names. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkForTypos } from '../../lib/base/misspelling.js';
 import { suggestion } from '../../lib/base/nearest.js';
 
@@ -28,7 +28,7 @@ function editsOf(name: string): string[] {
   }).flat();
 }
 
-test('a name is a typo exactly if it is one edit away from a known one', (t) => {
+test('a name is a typo exactly if it is one edit away from a known one', async (t) => {
   const name = fc.string({ unit: fc.constantFrom(...'abc'), minLength: 3, maxLength: 5 });
   const agrees = (given: string, meant: string): boolean => {
     if (meant.length < 4) return true;
@@ -40,5 +40,5 @@ test('a name is a typo exactly if it is one edit away from a known one', (t) => 
       return isTypo;
     }
   };
-  t.notThrows(() => fc.assert(fc.property(name, name, agrees), { seed: 1, numRuns: 3_000 }));
+  await t.notThrowsAsync(fc.assert(fc.property(name, name, agrees), { seed: 1, numRuns: 3_000 }));
 });

@@ -13,7 +13,7 @@ import { filesAt, filesOf } from './files.js';
 import { type Lane, longLanes, mediumLanes, RELEASED_MANUAL, singleLane } from './lanes.js';
 import { writeBatches, writeConfig } from './write.js';
 
-const AVA = 'node_modules/ava/entrypoints/cli.mjs';
+const AVA = 'node_modules/ava/entrypoints/cli.js';
 /** Never above the priority of this process, because only root may raise one. */
 const LOW_PRIORITY = Math.max(constants.priority.PRIORITY_BELOW_NORMAL, getPriority());
 const [suite, ...paths] = process.argv.slice(2);

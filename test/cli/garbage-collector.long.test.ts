@@ -1,13 +1,7 @@
-/** On Node 24, `halod start` keeps TLS connections from causing one major GC after another. */
+/** `halod start` keeps TLS connections from causing one major GC after another. */
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ROOT } from '../architecture/sources.js';
-import { testsThatNeed } from '../needs.js';
-
-const NODE_24 = join(ROOT, 'test/surroundings/runtimes/node_modules/.node/24/bin/node');
-const test = testsThatNeed(existsSync(NODE_24), 'test/surroundings/runtimes/install');
+import test from 'ava';
 
 const PROGRAM = `
   import { constants, PerformanceObserver } from 'node:perf_hooks';
@@ -42,7 +36,7 @@ const PROGRAM = `
 test('40,000 TLS sockets cause few major collections, and dead buffers do not pile up afterwards', async (t) => {
   // the memory reducer starts major collections by the clock
   const options = ['--no-memory-reducer', '--input-type=module', '--eval', PROGRAM];
-  const { stdout, stderr } = await promisify(execFile)(NODE_24, options);
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, options);
   const { majorsForSockets, buffersMib } = JSON.parse(stdout);
   t.is(stderr, '');
   t.true(majorsForSockets < 12, stdout);

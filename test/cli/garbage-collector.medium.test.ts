@@ -16,7 +16,7 @@ const PROGRAM = `
     sizes.push(space.space_used_size + space.space_available_size);
     await setImmediate();
   }
-  // the median, because Node 24 adds pages for a few turns now and then
+  // the median, because V8 adds pages for a few turns now and then
   console.log(Math.round(sizes.sort((a, b) => a - b)[500] / 2 ** 20));
 `;
 

@@ -1,6 +1,6 @@
 /** How pages of the state and live messages are merged, with a scripted history. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HalodError } from '../../lib/base/errors.js';
 import { ChannelReader } from '../../lib/client/core/reader.js';
 import { SharedChannel } from '../../lib/client/shared-channel.js';

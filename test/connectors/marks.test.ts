@@ -1,6 +1,6 @@
 /** The rule by which sources find where a queue has forked. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fingerprintOf, MARKS_BYTES_MAX, type Mark, type MarkFinding, Marks } from '../../lib/connectors/marks.js';
 
 /** The marks of the entries 1 to `count`, stored and read again after every `interval` entries. */

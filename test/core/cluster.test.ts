@@ -287,7 +287,7 @@ test('history from any node has the requested number of messages, or as many as 
   // a node reads until it has `historyAnswerBytes`, and its last read may add `catchUpReadBytes` and one entry
   const entriesMax = 1 + (LIMITS.historyAnswerBytes + LIMITS.catchUpReadBytes) / large.length;
   let received = 0;
-  for (let position = formatPosition(rest.position); received < 400; ) {
+  for (let position = formatPosition(rest.position); received < 400;) {
     const part = read(position, 1_000);
     t.true(part.entries.length > 0 && part.entries.length <= entriesMax);
     received += part.entries.length;

@@ -1,6 +1,5 @@
 /** A framework's app, installed with the packed halod, and the processes that its commands start. */
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -8,13 +7,6 @@ import { ROOT } from '../architecture/sources.js';
 import { within } from '../node/running.js';
 import { environment, pack } from '../package/packed.js';
 import { QuietLog } from '../quiet-log.js';
-
-/** Most of the frameworks need a newer Node than halod does. */
-const NODE =
-  Number.parseInt(process.versions.node, 10) >= 24
-    ? process.execPath
-    : join(ROOT, 'test/surroundings/runtimes/node_modules/.node/24/bin/node');
-export const HAS_NEW_NODE = existsSync(NODE);
 
 const COMMAND_TIMEOUT_MS = 600_000;
 const VARIABLES = {
@@ -61,7 +53,9 @@ export class FrameworkApp {
   }
 
   start(line: string, variables: Record<string, string> = {}): AppCommand {
-    const PATH = [join(this.folder, 'node_modules/.bin'), dirname(NODE), environment['PATH']].join(delimiter);
+    const PATH = [join(this.folder, 'node_modules/.bin'), dirname(process.execPath), environment['PATH']].join(
+      delimiter,
+    );
     const env = { ...environment, ...VARIABLES, PATH, ...variables };
     const log = new QuietLog(/^refused a visitor/);
     this.#logs.push(log);

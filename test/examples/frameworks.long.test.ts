@@ -11,7 +11,7 @@ import { testsThatNeed } from '../needs.js';
 import { balance } from '../node/balancer.js';
 import { call, post, within } from '../node/running.js';
 import { CHROMIUM } from '../programs.js';
-import { type AppCommand, FrameworkApp, HAS_NEW_NODE } from './framework-app.js';
+import { type AppCommand, FrameworkApp } from './framework-app.js';
 import {
   AS_ALICE,
   announce,
@@ -93,10 +93,7 @@ const FRAMEWORKS: Record<string, Framework> = {
   },
 };
 
-const frameworkTest = testsThatNeed(
-  CHROMIUM && HAS_NEW_NODE,
-  'install Chromium, and use Node 24 or run test/surroundings/runtimes/install',
-);
+const frameworkTest = testsThatNeed(CHROMIUM, 'install Chromium');
 
 for (const [name, framework] of Object.entries(FRAMEWORKS)) {
   frameworkTest(`${name}: an edited hook takes effect, and a page outlives both instances of the build`, async (t) => {

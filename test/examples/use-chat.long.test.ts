@@ -16,12 +16,8 @@ import { CHROMIUM } from '../programs.js';
 import { type Instance, startServers } from './instances.js';
 
 const SDKS = [
-  { major: 6, modules: join(ROOT, 'node_modules'), node: process.execPath },
-  {
-    major: 7,
-    modules: join(ROOT, 'test/surroundings/ai/node_modules'),
-    node: join(ROOT, 'test/surroundings/runtimes/node_modules/.node/24/bin/node'),
-  },
+  { major: 6, modules: join(ROOT, 'test/surroundings/ai-6/node_modules') },
+  { major: 7, modules: join(ROOT, 'node_modules') },
 ];
 
 /** Unpacks halod beside the example, links all other packages, and returns the path of the server. */
@@ -73,84 +69,84 @@ const countTo = (length: number): string => Array.from({ length }, (_, i) => `${
 const lastNumberOf = (text: string): number => Number(text.trim().split(' ').at(-1));
 const usedTool = (name: string, length: number): string => `I need a tool. [tool-${name}: ${length} characters] `;
 
-for (const { major, modules, node } of SDKS) {
-  testsThatNeed(
-    CHROMIUM && existsSync(modules) && existsSync(node),
-    'install Chromium, and run npm ci --prefix test/surroundings/ai and test/surroundings/runtimes/install',
-  )(`ai ${major}: two tabs share a chat through tools, a reload, a stop and the death of a server`, async (t) => {
-    t.timeout(600_000);
-    const [first, second] = (await startServers(t, [node, await installExample(t, modules)], 2)) as [
-      Instance,
-      Instance,
-    ];
-    const modelLog: string[] = [];
-    for (const { process } of [first, second])
-      createInterface(process.stdout!).on('line', (line) => modelLog.push(line));
-    const times = (line: string): number => modelLog.filter((each) => each === line).length;
-    const script = await (await fetch(`http://127.0.0.1:${first.port}/page.js`)).text();
-    t.true(script.includes('halod/dist/lib/adapters/ai/transport.js'));
-    t.is(script.match(/halod\/dist\/lib\/(node\/|core\/|adapters\/ai\/answer-(chat|writer))/g), null);
+for (const { major, modules } of SDKS) {
+  testsThatNeed(CHROMIUM && existsSync(modules), 'install Chromium, and run npm ci --prefix test/surroundings/ai-6')(
+    `ai ${major}: two tabs share a chat through tools, a reload, a stop and the death of a server`,
+    async (t) => {
+      t.timeout(600_000);
+      const [first, second] = (await startServers(t, [process.execPath, await installExample(t, modules)], 2)) as [
+        Instance,
+        Instance,
+      ];
+      const modelLog: string[] = [];
+      for (const { process } of [first, second])
+        createInterface(process.stdout!).on('line', (line) => modelLog.push(line));
+      const times = (line: string): number => modelLog.filter((each) => each === line).length;
+      const script = await (await fetch(`http://127.0.0.1:${first.port}/page.js`)).text();
+      t.true(script.includes('halod/dist/lib/adapters/ai/transport.js'));
+      t.is(script.match(/halod\/dist\/lib\/(node\/|core\/|adapters\/ai\/answer-(chat|writer))/g), null);
 
-    const browser = await launch();
-    t.teardown(() => browser.close());
-    const alice = await browser.newContext({ viewport: { width: 400, height: 400 } });
-    const tabs = [await openTab(alice, first), await openTab(alice, second)] as const;
-    const [left, right] = tabs;
+      const browser = await launch();
+      t.teardown(() => browser.close());
+      const alice = await browser.newContext({ viewport: { width: 400, height: 400 } });
+      const tabs = [await openTab(alice, first), await openTab(alice, second)] as const;
+      const [left, right] = tabs;
 
-    // both tabs run the page's tool, but the model continues only once
-    await ask(left, 'locate 3');
-    for (const tab of tabs) t.is(await answerIn(tab, 'ready', '2 3'), usedTool('locate', 5) + countTo(3));
-    t.is(times('asked: locate 3'), 2);
+      // both tabs run the page's tool, but the model continues only once
+      await ask(left, 'locate 3');
+      for (const tab of tabs) t.is(await answerIn(tab, 'ready', '2 3'), usedTool('locate', 5) + countTo(3));
+      t.is(times('asked: locate 3'), 2);
 
-    const session = (await alice.cookies()).find(({ name }) => name === 'session')!;
-    const chatUrl = `${right.url()}halod/v1/history/ai:${JSON.parse(atob(session.value)).user}:chat:Chat`;
-    const bob = await browser.newContext();
-    await bob.request.get(right.url());
-    t.is((await alice.request.get(chatUrl)).status(), 200);
-    t.is((await bob.request.get(chatUrl)).status(), 403);
+      const session = (await alice.cookies()).find(({ name }) => name === 'session')!;
+      const chatUrl = `${right.url()}halod/v1/history/ai:${JSON.parse(atob(session.value)).user}:chat:Chat`;
+      const bob = await browser.newContext();
+      await bob.request.get(right.url());
+      t.is((await alice.request.get(chatUrl)).status(), 200);
+      t.is((await bob.request.get(chatUrl)).status(), 403);
 
-    // the other tab approves a tool, and the continued message survives a reload until it is stopped
-    await ask(left, 'pay 9999');
-    await answerIn(right, 'ready', 'approval-requested');
-    await click(right, 'Approve');
-    await answerIn(left, 'streaming', '3 4');
-    await left.reload();
-    await answerIn(left, 'streaming', '3 4');
-    await click(left, 'Stop');
-    await until(() => times('cancelled: pay 9999') > 0, 'the cancellation', PAGE_TIMEOUT_MS);
-    for (const tab of tabs) {
-      const text = await answerIn(tab, 'ready', '3 4');
-      t.is(text, usedTool('pay', 4) + countTo(lastNumberOf(text)));
-    }
+      // the other tab approves a tool, and the continued message survives a reload until it is stopped
+      await ask(left, 'pay 9999');
+      await answerIn(right, 'ready', 'approval-requested');
+      await click(right, 'Approve');
+      await answerIn(left, 'streaming', '3 4');
+      await left.reload();
+      await answerIn(left, 'streaming', '3 4');
+      await click(left, 'Stop');
+      await until(() => times('cancelled: pay 9999') > 0, 'the cancellation', PAGE_TIMEOUT_MS);
+      for (const tab of tabs) {
+        const text = await answerIn(tab, 'ready', '3 4');
+        t.is(text, usedTool('pay', 4) + countTo(lastNumberOf(text)));
+      }
 
-    await ask(right, 'cut 2');
-    for (const tab of tabs) t.is(await answerIn(tab, 'error', '2'), countTo(2));
+      await ask(right, 'cut 2');
+      for (const tab of tabs) t.is(await answerIn(tab, 'error', '2'), countTo(2));
 
-    // a regenerated answer replaces the old one in both tabs
-    await ask(right, 'search 9999');
-    await answerIn(left, 'streaming', '2 3');
-    await click(right, 'Stop');
-    await answerIn(left, 'ready', '2 3');
-    await click(right, 'Regenerate');
-    await answerIn(left, 'streaming', '2 3');
-    t.deepEqual(await left.locator('.user').allTextContents(), ['pay 9999', 'cut 2', 'search 9999']);
-    t.is(await left.locator('.assistant').count(), 3);
+      // a regenerated answer replaces the old one in both tabs
+      await ask(right, 'search 9999');
+      await answerIn(left, 'streaming', '2 3');
+      await click(right, 'Stop');
+      await answerIn(left, 'ready', '2 3');
+      await click(right, 'Regenerate');
+      await answerIn(left, 'streaming', '2 3');
+      t.deepEqual(await left.locator('.user').allTextContents(), ['pay 9999', 'cut 2', 'search 9999']);
+      t.is(await left.locator('.assistant').count(), 3);
 
-    // leaving the chat does not stop its answer, and a server's death fails only the answer that it was writing
-    await switchChat(left, 'Other');
-    await ask(left, '8888');
-    await answerIn(left, 'streaming', '2 3');
-    first.process.kill('SIGKILL');
-    await left.getByRole('alert').getByText('the writer of this stream has died').waitFor();
-    await switchChat(left, 'Chat');
-    const reached = lastNumberOf(await answerIn(right, 'streaming', '2 3'));
-    for (const tab of tabs) {
-      const text = await answerIn(tab, 'streaming', `${reached + 5} ${reached + 6}`);
-      t.is(text, usedTool('search', 1_500_000) + countTo(lastNumberOf(text)));
-    }
-    await click(left, 'Stop');
-    await answerIn(right, 'ready', '2 3');
-  });
+      // leaving the chat does not stop its answer, and a server's death fails only the answer that it was writing
+      await switchChat(left, 'Other');
+      await ask(left, '8888');
+      await answerIn(left, 'streaming', '2 3');
+      first.process.kill('SIGKILL');
+      await left.getByRole('alert').getByText('the writer of this stream has died').waitFor();
+      await switchChat(left, 'Chat');
+      const reached = lastNumberOf(await answerIn(right, 'streaming', '2 3'));
+      for (const tab of tabs) {
+        const text = await answerIn(tab, 'streaming', `${reached + 5} ${reached + 6}`);
+        t.is(text, usedTool('search', 1_500_000) + countTo(lastNumberOf(text)));
+      }
+      await click(left, 'Stop');
+      await answerIn(right, 'ready', '2 3');
+    },
+  );
 }
 
 test('the manual changes at most ten lines, and they are those of the example', async (t) => {

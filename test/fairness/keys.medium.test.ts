@@ -1,6 +1,6 @@
 /** What users can still do with keys, and that nothing stays charged to them. shared-stores.long.test.ts has who is refused. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { codeOf } from '../core/log/keyed-cluster.js';
 import { CrowdedCluster, MEMORY } from './crowded-cluster.js';
 
@@ -42,7 +42,7 @@ test('a user whom a copy has had refused can set keys again soon after they are 
   t.true(cluster.setsKeys('eve'));
 });
 
-test('once everything is cleared and forgotten, no user is charged for anything', (t) => {
+test('once everything is cleared and forgotten, no user is charged for anything', async (t) => {
   const write = fc.record({
     user: fc.constantFrom('', 'ann', 'bob'),
     channel: fc.constantFrom('a', 'b'),
@@ -67,5 +67,5 @@ test('once everything is cleared and forgotten, no user is charged for anything'
     cluster.run(8_000);
     t.deepEqual(new Set(charged.values()), new Set([0]));
   });
-  fc.assert(property, { seed: 1, numRuns: 20 });
+  await fc.assert(property, { seed: 1, numRuns: 20 });
 });

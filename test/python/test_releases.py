@@ -2,7 +2,6 @@
 
 import importlib.metadata
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -56,11 +55,11 @@ def test_it_works_with_a_copy_of_the_released_client(last_release, check, tmp_pa
     check(command=WITHOUT_PACKAGES, PYTHONPATH=tmp_path)
 
 
-def test_it_works_with_a_copy_of_the_single_file_in_the_oldest_python_without_httpx(check, tmp_path):
+def test_it_works_with_a_copy_of_the_single_file_without_httpx(check, tmp_path):
     copy = Path(shutil.copy(ROOT / "examples/python/halod.py", tmp_path))
     names = re.findall(r"^(?:class |def |async def )?(\w+)(?:\(|:| =)", copy.read_text(), re.MULTILINE)
     assert sorted(names) == sorted(set(names))
-    check(command=(os.environ.get("OLDEST_PYTHON", sys.executable), "-S"), PYTHONPATH=tmp_path)
+    check(command=(sys.executable, "-S"), PYTHONPATH=tmp_path)
 
 
 def test_it_works_with_a_node_of_the_last_release(last_release, host, python):

@@ -8,7 +8,7 @@ import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.j
 import { HalodProvider } from '../../lib/react/index.js';
 
 const window = new Window();
-// since Node 21 it exists, and has no setter
+// Node's own has no setter
 Object.defineProperty(globalThis, 'navigator', { value: window.navigator, configurable: true });
 Object.assign(globalThis, {
   window,

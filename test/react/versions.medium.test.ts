@@ -1,6 +1,6 @@
 /** The structures with which the hooks avoid work for what has not changed, compared with plain maps and lists. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { withEdit } from '../../lib/client/edits.js';
 import type { Message } from '../../lib/client/index.js';
 import { MessageList } from '../../lib/views/message-list.js';
@@ -8,9 +8,9 @@ import { StateVersions } from '../../lib/views/state-versions.js';
 
 const RUNS = { seed: 1, numRuns: 50 };
 
-test('every version of a state stays like a copy made at its time, on either side of the size that is copied', (t) => {
+test('every version of a state stays like a copy made at its time, on either side of the size that is copied', async (t) => {
   const step = fc.record({ n: fc.integer({ min: 995, max: 1_010 }), isRemoval: fc.boolean(), isNamed: fc.nat(9) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const current = new Map<string, unknown>(Array.from({ length: 1_004 }, (_, n) => [`k${n}`, n]));
       const versions = new StateVersions(current);
@@ -35,9 +35,9 @@ test('every version of a state stays like a copy made at its time, on either sid
   t.pass();
 });
 
-test('a list of messages changes like an array, also if users share an id', (t) => {
+test('a list of messages changes like an array, also if users share an id', async (t) => {
   const step = fc.tuple(fc.constantFrom('push', 'push', 'prepend', 'edit', 'delete', 'trim'), fc.nat(3), fc.nat(1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const list = new MessageList();
       let plain: Message[] = [];

@@ -30,7 +30,7 @@ export function shrink<S extends SimScenario>(
   let size = Math.ceil(kept.length / 2);
   while (size >= 1 && runs < runsMax) {
     let hasShrunk = false;
-    for (let from = 0; from < kept.length && runs < runsMax; ) {
+    for (let from = 0; from < kept.length && runs < runsMax;) {
       const without = [...kept.slice(0, from), ...kept.slice(from + size)];
       const attempt = run(keepFaults(scenario, without));
       runs += 1;

@@ -2,11 +2,12 @@
 import { cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import test from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
 import { connect, type Subscription } from '../../lib/client/index.js';
 import { ROOT } from '../architecture/sources.js';
 import { readBlocks } from '../docs/recipes.js';
-import { FrameworkApp, HAS_NEW_NODE } from '../examples/framework-app.js';
+import { FrameworkApp } from '../examples/framework-app.js';
 import {
   AS_ALICE,
   announce,
@@ -17,7 +18,6 @@ import {
   statesAt,
   untilBothServe,
 } from '../examples/framework-site.js';
-import { testsThatNeed } from '../needs.js';
 import { call, within } from '../node/running.js';
 
 interface Framework {
@@ -54,11 +54,10 @@ const FRAMEWORKS: Record<string, Framework> = {
   },
 };
 
-const frameworkTest = testsThatNeed(HAS_NEW_NODE, 'use Node 24 or run test/surroundings/runtimes/install');
 const recipe = (await readBlocks()).filter(({ section }) => section === 'Other frameworks');
 
 for (const [name, framework] of Object.entries(FRAMEWORKS)) {
-  frameworkTest(`${name}: only a user receives a route's message, in development and as a build`, async (t) => {
+  test.serial(`${name}: only a user receives a route's message, in development and as a build`, async (t) => {
     t.timeout(1_200_000);
     const app = await FrameworkApp.install(t, join('test/surroundings/frameworks', framework.folder));
     await cp(join(ROOT, 'examples/frameworks/next/lib/hooks.js'), join(app.folder, 'lib/hooks.js'));

@@ -133,7 +133,7 @@ for (const server of Object.values(servers)) {
     server.on(event, () => events.push(event));
   await once(server.listen(0, '127.0.0.1'), 'listening');
 }
-/** Opened before the node exists. On Node 20, a node cannot find such a connection if it uses TLS. */
+/** Opened before the node exists. */
 const olderConnections = new Map<Server, Socket>();
 for (const server of Object.values(http1Servers))
   if (!(server instanceof TlsServer)) olderConnections.set(server, (await open(server))[0]);

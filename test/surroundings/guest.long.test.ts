@@ -12,30 +12,27 @@ import type { GuestReport } from './guest-app.js';
 const APP = fileURLToPath(new URL('guest-app.js', import.meta.url));
 const HAS_TRACER = existsSync(join(ROOT, 'test/surroundings/guest/node_modules'));
 
-for (const version of [20, 24, 26]) {
-  const node = join(ROOT, `test/surroundings/runtimes/node_modules/.node/${version}/bin/node`);
-  const guestTest = testsThatNeed(
-    existsSync(node) && HAS_TRACER && findProgram('openssl'),
-    'install openssl, and run test/surroundings/runtimes/install and npm ci --prefix test/surroundings/guest',
-  );
+const guestTest = testsThatNeed(
+  HAS_TRACER && findProgram('openssl'),
+  'install openssl, and run npm ci --prefix test/surroundings/guest',
+);
 
-  guestTest(`on Node ${version}, a node changes none of an app's answers, events, spans and metrics`, async (t) => {
-    const { tlsCert, tlsKey } = await (await Authority.make(t)).issue('app');
-    const run = async (mount: string, tracerStart: string): Promise<GuestReport> => {
-      // if the app hangs, the end of its stderr names the request
-      const args = [APP, mount, tracerStart, tlsCert, tlsKey];
-      return JSON.parse((await promisify(execFile)(node, args, { timeout: 120_000 })).stdout) as GuestReport;
-    };
-    const { node: _, ...alone } = await run('none', 'before');
-    t.regex(alone.app['http: an offer of h2c, with a body']!.answer, /^HTTP\/1.1 200 /);
-    t.true(alone.spans.length > 0 && alone.metrics.length > 0);
+guestTest("a node changes none of an app's answers, events, spans and metrics", async (t) => {
+  const { tlsCert, tlsKey } = await (await Authority.make(t)).issue('app');
+  const run = async (mount: string, tracerStart: string): Promise<GuestReport> => {
+    // if the app hangs, the end of its stderr names the request
+    const args = [APP, mount, tracerStart, tlsCert, tlsKey];
+    return JSON.parse((await promisify(execFile)(process.execPath, args, { timeout: 120_000 })).stdout) as GuestReport;
+  };
+  const { node: _, ...alone } = await run('none', 'before');
+  t.regex(alone.app['http: an offer of h2c, with a body']!.answer, /^HTTP\/1.1 200 /);
+  t.true(alone.spans.length > 0 && alone.metrics.length > 0);
 
-    for (const mount of ['createNode', 'sharedNode'])
-      for (const tracerStart of ['before', 'after']) {
-        const { node: ofNode, ...observed } = await run(mount, tracerStart);
-        t.deepEqual(observed, alone, `${mount}, with a tracer that starts ${tracerStart} it`);
-        const statuses = ['101', '200', '100,200', '417'];
-        t.deepEqual(Object.values(ofNode), [statuses, statuses, statuses, statuses].flat(), JSON.stringify(ofNode));
-      }
-  });
-}
+  for (const mount of ['createNode', 'sharedNode'])
+    for (const tracerStart of ['before', 'after']) {
+      const { node: ofNode, ...observed } = await run(mount, tracerStart);
+      t.deepEqual(observed, alone, `${mount}, with a tracer that starts ${tracerStart} it`);
+      const statuses = ['101', '200', '100,200', '417'];
+      t.deepEqual(Object.values(ofNode), [statuses, statuses, statuses, statuses].flat(), JSON.stringify(ofNode));
+    }
+});

@@ -1,20 +1,12 @@
 /** Java's default HTTP client offers HTTP/2 with an `Upgrade` header, and sends the body after the head. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { ROOT } from '../architecture/sources.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { within } from '../node/running.js';
 import { API_KEY, run } from './app.js';
 
-const NODES = [20, 24, 26].map((version) =>
-  join(ROOT, `test/surroundings/runtimes/node_modules/.node/${version}/bin/node`),
-);
-const javaTest = testsThatNeed(
-  findProgram('javac') && NODES.every(existsSync),
-  'install a JDK, and run test/surroundings/runtimes/install',
-);
+const javaTest = testsThatNeed(findProgram('javac'), 'install a JDK');
 
 /** Prints the URLs of a node with its own port, of an embedded node, and of the app around that. The app repeats the body. */
 const SERVERS = `
@@ -24,17 +16,12 @@ const SERVERS = `
   const nodes = await Promise.all([{ server }, { port: 0 }].map((where) => createNode({ ...where, apiKey: '${API_KEY}' })));
   console.log(nodes.map(({ url }) => url + '/v1/publish').join(' '), new URL('/form', nodes[0].url).href);`;
 
-javaTest("Java publishes to standalone and embedded nodes, and posts to the app's route, on each Node", async (t) => {
-  const urls: string[] = [];
-  for (const node of NODES) {
-    const child = spawn(node, ['--input-type=module', '--eval', SERVERS], { cwd: ROOT });
-    t.teardown(() => child.kill('SIGKILL'));
-    urls.push(
-      ...String(await within(once(child.stdout, 'data'), 'the URLs', 120_000))
-        .trim()
-        .split(' '),
-    );
-  }
+javaTest("Java publishes to standalone and embedded nodes, and posts to the app's route", async (t) => {
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', SERVERS], { cwd: ROOT });
+  t.teardown(() => child.kill('SIGKILL'));
+  const urls = String(await within(once(child.stdout, 'data'), 'the URLs', 120_000))
+    .trim()
+    .split(' ');
   const body = '{"channel":"news","data":1}';
   // the second round uses the connections of the first
   const printed = await run(ROOT, 'java', 'test/surroundings/Publish.java', API_KEY, body, ...urls, ...urls);

@@ -5,14 +5,14 @@ import { dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { BUN } from '../../bench/harness/bun.js';
 import { ROOT } from '../architecture/sources.js';
-import { FrameworkApp, HAS_NEW_NODE } from '../examples/framework-app.js';
+import { FrameworkApp } from '../examples/framework-app.js';
 import { testsThatNeed } from '../needs.js';
 
 const APPS = 'test/surroundings/launchers';
 export const PM2 = join(ROOT, 'test/surroundings/guest/node_modules/pm2/bin/pm2');
 
 export const launcherTest = testsThatNeed(
-  HAS_NEW_NODE && existsSync(PM2) && existsSync(BUN),
+  existsSync(PM2) && existsSync(BUN),
   'run test/surroundings/runtimes/install, and npm ci --prefix test/surroundings/guest',
 );
 

@@ -25,10 +25,7 @@ function programs(url: string): Record<string, string> {
 }
 
 const RUNTIMES: Readonly<Record<string, readonly [string, ...string[]]>> = {
-  'Node 20': [join(TOOLS, '.node/20/bin/node')],
-  'Node 22': [join(TOOLS, '.node/22/bin/node')],
-  'Node 24': [join(TOOLS, '.node/24/bin/node')],
-  'Node 26': [join(TOOLS, '.node/26/bin/node')],
+  Node: [process.execPath],
   Bun: [join(TOOLS, '@oven/bun-linux-x64/bin/bun')],
   Deno: [
     join(TOOLS, '@deno/linux-x64-glibc/deno'),

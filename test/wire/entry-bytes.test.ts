@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesOf, NO_PLACE, newEntry, placeEntry, roomFor } from '../../lib/wire/entry/entry-bytes.js';
 import { lengthAt } from '../../lib/wire/entry/entry-head.js';
 import { EntryReader, readAgain, readDelivered, readForwarded } from '../../lib/wire/entry/entry-reader.js';
@@ -43,8 +43,8 @@ const anyPlace = fc.record({
   isFirst: fc.boolean(),
 });
 
-test('an entry is read as written, and takes no more space than reserved', (t) => {
-  fc.assert(
+test('an entry is read as written, and takes no more space than reserved', async (t) => {
+  await fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, (message, place) => {
       // as if another entry came first
       const start = 8;
@@ -71,8 +71,8 @@ test('an entry is read as written, and takes no more space than reserved', (t) =
   );
 });
 
-test('an erased entry keeps its channel, `seq` and length, but no data', (t) => {
-  fc.assert(
+test('an erased entry keeps its channel, `seq` and length, but no data', async (t) => {
+  await fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, (message, place) => {
       const buffer = Buffer.alloc(roomFor(newEntry(message)));
       const end = placeEntry(buffer, 0, newEntry(message), place);
@@ -85,9 +85,9 @@ test('an erased entry keeps its channel, `seq` and length, but no data', (t) => 
   );
 });
 
-test('an entry with one changed byte is refused as malformed, or read as a different one', (t) => {
+test('an entry with one changed byte is refused as malformed, or read as a different one', async (t) => {
   let refused = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, fc.nat(), fc.nat(255), (message, place, index, value) => {
       const buffer = Buffer.alloc(roomFor(newEntry(message)));
       const end = placeEntry(buffer, 0, newEntry(message), place);

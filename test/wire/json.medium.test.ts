@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS } from '../../lib/base/limits.js';
 import { isData, parseCommands, parseJson, parseMessages, TOO_DEEP } from '../../lib/wire/json.js';
 
@@ -53,7 +53,7 @@ test('stored data must be on one line, and not too deep', (t) => {
   );
 });
 
-test('a frame, whole or damaged, is accepted and read as by JSON.parse', (t) => {
+test('a frame, whole or damaged, is accepted and read as by JSON.parse', async (t) => {
   const value = fc.jsonValue({ maxDepth: 3, stringUnit: 'binary' });
   const item = fc.record({ channel: fc.string(), data: value, seq: fc.maxSafeInteger(), other: value });
   const damage = fc.constantFrom('', '"', '}', ']', '\\', ' ', '\n', '0', ',', 'e', '-');
@@ -65,7 +65,7 @@ test('a frame, whole or damaged, is accepted and read as by JSON.parse', (t) => 
     }
   };
   const withParsedData = (m: { data?: string } | null) => (m?.data ? { ...m, data: JSON.parse(m.data) } : m);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item, { maxLength: 3 }), fc.nat(2), fc.nat(), damage, (items, indent, index, char) => {
       const frame = JSON.stringify(items, null, indent);
       const at = index % frame.length;

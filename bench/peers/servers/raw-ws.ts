@@ -5,7 +5,7 @@ import { type WebSocket, WebSocketServer } from 'ws';
 const readers = new Map<string, Set<WebSocket>>();
 
 function publish(batch: Buffer): void {
-  for (let at = 0; at < batch.length; ) {
+  for (let at = 0; at < batch.length;) {
     const space = batch.indexOf(' ', at);
     const end = batch.indexOf('\n', space);
     const payload = batch.subarray(space + 1, end);

@@ -66,7 +66,7 @@ export function centrifugo(recovers: boolean): Wire {
         message(data, start, end) {
           link.deliver(data, start, end);
           const frame = data.subarray(start, end);
-          for (let at = 0; at < frame.length; ) {
+          for (let at = 0; at < frame.length;) {
             const newline = frame.indexOf('\n', at);
             const stop = newline < 0 ? frame.length : newline;
             const isPublication = frame.subarray(at, Math.min(at + PUSH_HEAD_BYTES_MAX, stop)).includes(PUBLICATION);

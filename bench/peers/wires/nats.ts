@@ -74,7 +74,7 @@ export function natsPublisher(
     },
     onMessage: handlers.onMessage,
   });
-  socket.on('data', (data) => parser.push(data));
+  socket.on('data', (data: Buffer) => parser.push(data));
   return { send: (batch) => void socket.write(batch.take().subarray(WEBSOCKET_HEADER_ROOM)) };
 }
 

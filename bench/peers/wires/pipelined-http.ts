@@ -15,7 +15,7 @@ function bodyOf(head: string, data: Buffer, from: number): { text: string; end: 
     return end > data.length ? undefined : { text: data.toString('utf8', from, end), end };
   }
   const parts: Buffer[] = [];
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const start = data.indexOf('\r\n', at) + 2;
     const end = start + Number.parseInt(data.toString('latin1', at, start), 16);
     if (start < 2 || end + 2 > data.length) return undefined;
@@ -56,7 +56,7 @@ export class PipelinedHttp<T> {
 
   #connect(): Socket {
     const socket = dial(this.#endpoint);
-    socket.on('data', (data) => this.#read(data));
+    socket.on('data', (data: Buffer) => this.#read(data));
     socket.on('error', (error) => this.#onFault(error.message));
     socket.on('close', () => {
       this.#socket = undefined;

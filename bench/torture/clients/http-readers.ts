@@ -30,7 +30,7 @@ async function askForever(
   addresses: Addresses,
   ask: (url: string) => Promise<string>,
 ): Promise<never> {
-  for (let next = ''; ; ) {
+  for (let next = ''; ;) {
     try {
       next = await ask(next || addresses.next());
     } catch (error) {

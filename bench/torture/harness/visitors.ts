@@ -217,5 +217,5 @@ interface Answer {
 }
 
 async function until(isTrue: () => boolean): Promise<void> {
-  for (const endAt = performance.now() + PATIENCE_MS; !isTrue() && performance.now() < endAt; ) await pause(50);
+  for (const endAt = performance.now() + PATIENCE_MS; !isTrue() && performance.now() < endAt;) await pause(50);
 }

@@ -196,7 +196,7 @@ class AsyncSubscription:
         return self
 
     def __anext__(self) -> Coroutine[Any, Any, Message]:
-        # before Python 3.12, `wait_for` runs the coroutine in another task, so the caller is only known here
+        # the caller may run the coroutine in another task, so it is only known here
         with suppress(RuntimeError):
             return self._read(asyncio.current_task())
         return self._read(None)

@@ -98,7 +98,7 @@ class Halod:
         last: int | None = None,
         stop: threading.Event | None = None,
         **query: Any,
-    ) -> Generator[Message, None, None]:
+    ) -> Generator[Message]:
         """Yields each message once, until `stop` is set. As `after`, the `position` of a message resumes all the channels.
 
         The subscription starts at this call, but a node's errors are raised when you iterate.
@@ -109,7 +109,7 @@ class Halod:
         warn_of_patterns(channels)
         messages = _messages_of(Subscription(self._nodes, Reader(channels, start_of(after, last), query), on_gap, stop))
         next(messages)
-        return cast("Generator[Message, None, None]", messages)
+        return cast("Generator[Message]", messages)
 
     def consume(
         self,
@@ -155,7 +155,7 @@ class Writable:
         complete(self._writer.write(chunk))
 
 
-def _messages_of(subscription: Subscription) -> Generator[Message | None, None, None]:
+def _messages_of(subscription: Subscription) -> Generator[Message | None]:
     """Yields None after the start, and then only messages. An error waits for the loop, where programs catch it."""
     with closing(subscription):
         try:

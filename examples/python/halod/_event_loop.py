@@ -68,7 +68,7 @@ class LoopRuntime:
 
 
 class _TaskFlag:
-    """Unlike `asyncio.wait_for` before Python 3.12, its wait needs no task, and cannot swallow a cancellation."""
+    """Like `asyncio.Event`, but its wait has a timeout."""
 
     def __init__(self) -> None:
         self._future: asyncio.Future[None] = asyncio.Future()

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from http.client import InvalidURL, RemoteDisconnected
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 from urllib.error import URLError
 from urllib.parse import urlsplit
 
@@ -21,7 +21,7 @@ try:
     import httpx
 
     HAS_HTTPX = hasattr(httpx.HTTPTransport, "handle_request")
-except (ImportError, AttributeError, NotImplementedError):
+except ImportError, AttributeError, NotImplementedError:
     HAS_HTTPX = False
 
 # The most connections that are kept open while idle.
@@ -38,7 +38,7 @@ class Route(NamedTuple):
     thread: int | None
 
 
-class Pool(Generic[T]):
+class Pool[T]:
     """Lends transports of httpx, each of which keeps one connection alive.
 
     A shared transport would scan all its connections for each request, and there may be hundreds of subscriptions.
@@ -90,7 +90,7 @@ def urllib_errors() -> Iterator[None]:
     except httpx.TransportError as error:
         cause = next(iter(getattr(error.__cause__, "args", ())), None)
         if isinstance(error, httpx.TimeoutException):
-            cause = socket.timeout("timed out")
+            cause = TimeoutError("timed out")
         elif isinstance(error, httpx.ConnectError) and type(cause) is OSError:
             # anyio sums up the failed attempts to connect in a plain error
             cause = ConnectionRefusedError(str(error))

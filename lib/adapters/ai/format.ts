@@ -39,9 +39,7 @@ export interface AnswerStarted {
  * `settled` means that an answer has ended in any way. It is missing if the server has died. After `forgotten`, pages no longer catch up on earlier answers.
  */
 export type ChatEvent =
-  | AnswerStarted
-  | { readonly type: 'settled'; readonly answer: string }
-  | { readonly type: 'forgotten' };
+  AnswerStarted | { readonly type: 'settled'; readonly answer: string } | { readonly type: 'forgotten' };
 
 /** The text of the error with which a stop ends a segment. */
 export const STOPPED = 'stopped';

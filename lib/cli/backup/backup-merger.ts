@@ -18,7 +18,7 @@ export class BackupMerger {
   newPartsOf(record: Uint8Array): Uint8Array {
     const bytes = bufferOver(record);
     const pieces = new Pieces();
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = partAt(bytes, at);
       if (part === PART.run) {
         at = this.#addRun(bytes, at, pieces);

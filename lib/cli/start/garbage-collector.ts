@@ -1,16 +1,11 @@
 /** Settings of V8's garbage collector for a process that is only a node. An app that embeds a node keeps its own. */
 import { availableParallelism } from 'node:os';
-import {
-  constants,
-  type NodeGCPerformanceDetail,
-  PerformanceObserver,
-  type PerformanceObserverEntryList,
-} from 'node:perf_hooks';
+import { constants, PerformanceObserver, type PerformanceObserverEntryList } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
  * A minor GC pauses the node for about 1 ms per MiB of live objects, and during a burst most young objects are live. So the
- * young generation is kept well below Node 24's default of 64 MiB, but large enough that messages in flight are not promoted.
+ * young generation is kept well below Node's default, but large enough that messages in flight are not promoted.
  */
 const SEMI_SPACE_MIB = 8;
 /**
@@ -32,18 +27,7 @@ export function tuneGarbageCollector(): void {
   if (isChosenByOperator) return;
   steerSemiSpace();
   steerOldSpace();
-  // V8 prints an error for a flag that it does not know
-  if (!process.versions.node.startsWith('24.')) return;
-  freeBuffersInMinorGcs();
   steerExternalMemory();
-}
-
-/**
- * V8 starts a minor GC when new buffers add up to a multiple of the flag below. With Node 24's default, the limit for a
- * major GC is reached first, so large messages cause one major GC after another.
- */
-function freeBuffersInMinorGcs(): void {
-  setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${SEMI_SPACE_MIB}`);
 }
 
 /**
@@ -72,10 +56,15 @@ function steerExternalMemory(): void {
   }).observe({ entryTypes: ['gc'] });
 }
 
-function majorGcsIn(list: PerformanceObserverEntryList): NodeGCPerformanceDetail[] {
+interface GcDetail {
+  readonly kind: number;
+  readonly flags: number;
+}
+
+function majorGcsIn(list: PerformanceObserverEntryList): GcDetail[] {
   return list
     .getEntries()
-    .flatMap((entry) => (entry as { detail?: NodeGCPerformanceDetail }).detail ?? [])
+    .flatMap((entry) => (entry as { detail?: GcDetail }).detail ?? [])
     .filter(({ kind }) => kind === constants.NODE_PERFORMANCE_GC_MAJOR);
 }
 

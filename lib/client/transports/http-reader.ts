@@ -141,7 +141,7 @@ export class HttpReader {
   }
 
   async #run(): Promise<void> {
-    for (let wasInterrupted = false; !this.#host.isClosed; ) {
+    for (let wasInterrupted = false; !this.#host.isClosed;) {
       this.#restartRequested = new AbortController();
       const { signal } = this.#restartRequested;
       // during a move, the core does not unsubscribe from a channel that the other connection has ended
@@ -262,7 +262,7 @@ export class HttpReader {
     if (!response.body?.getReader || typeof TextDecoder === 'undefined') return response.text();
     const reader = response.body.getReader();
     const decoder = new TextDecoder();
-    for (let text = ''; ; ) {
+    for (let text = ''; ;) {
       const { done, value } = await reader.read();
       if (done) return text;
       this.#heardAt = performance.now();

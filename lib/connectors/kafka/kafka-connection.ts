@@ -31,7 +31,7 @@ export interface FetchTarget {
 }
 
 const PACKAGE = '@platformatic/kafka';
-/** Version 1.35, which npm chooses on Node 20, delivers the records of aborted transactions. */
+/** Version 1.35 delivers the records of aborted transactions. */
 const PACKAGE_RANGE = `${PACKAGE}@^2.15`;
 const DEFAULT_PORT = 9092;
 const MECHANISM_PARAMETERS = ['mechanism', 'sasl.mechanism', 'sasl_mechanism'];
@@ -182,8 +182,6 @@ function metadataOf({ clusterId, controllerId, brokers, topics }: metadataV12.Me
 }
 
 async function loadKafka(): Promise<KafkaLibrary> {
-  if (!satisfies(process.versions.node, '>=22.22'))
-    throw libraryError('Kafka', PACKAGE_RANGE, `needs Node 22.22 or later, not ${process.versions.node}`);
   const library = await import(/* webpackIgnore: true */ '@platformatic/kafka').catch(
     explainMissing('Kafka', PACKAGE_RANGE),
   );

@@ -13,8 +13,7 @@ export interface MemberTransition {
 }
 
 export type ClusterEvent =
-  | MemberTransition
-  | { readonly type: 'table'; readonly iteration: string; readonly members: number };
+  MemberTransition | { readonly type: 'table'; readonly iteration: string; readonly members: number };
 
 export function describeEvent(event: ClusterEvent): string {
   if (event.type === 'table') return `iteration ${event.iteration}: ${event.members} members`;

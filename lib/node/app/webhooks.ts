@@ -99,7 +99,7 @@ export class Webhooks {
     // the core must return first, and events that happen together are sent together
     await nextTurn();
     let request: (Request & { readonly batch: EventBatch }) | undefined;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const { core, queue } = this.#feed!;
       const batch = queue.next();
       if (batch === null) break;

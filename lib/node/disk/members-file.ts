@@ -58,7 +58,7 @@ export class MembersFile {
   }
 
   async #writeLatest(path: string): Promise<void> {
-    for (let written: SavedMembership | null = null; written !== this.#saved; ) {
+    for (let written: SavedMembership | null = null; written !== this.#saved;) {
       written = this.#saved;
       try {
         await writeAtomically(path, encodeSavedMembership(written!), 0o600);

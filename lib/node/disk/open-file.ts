@@ -35,7 +35,7 @@ export class OpenFile {
   write(...records: Uint8Array[]): number {
     const frames = framesOf(records);
     try {
-      for (let written = 0; written < frames.length; )
+      for (let written = 0; written < frames.length;)
         written += writeSync(this.#fd, frames, written, frames.length - written, this.#bytes + written);
     } catch (error) {
       try {

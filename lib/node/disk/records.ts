@@ -94,7 +94,7 @@ export function* recordsOf(
   }
   try {
     const reader = new RecordReader(fd);
-    for (let header: Header | null = null; ; ) {
+    for (let header: Header | null = null; ;) {
       const { offset } = reader;
       const record = reader.next();
       if (record === 'end') return;

@@ -9,9 +9,9 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
-  type JsonWebKey,
   sign,
   verify,
+  type webcrypto,
 } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
@@ -91,7 +91,7 @@ export function verifySignature(publicKey: Uint8Array, bytes: Uint8Array, signat
   }
 }
 
-function jwkOf(publicKey: Uint8Array): JsonWebKey {
+function jwkOf(publicKey: Uint8Array): webcrypto.JsonWebKey {
   return { kty: 'OKP', crv: 'Ed25519', x: Buffer.from(publicKey).toString('base64url') };
 }
 

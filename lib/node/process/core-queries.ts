@@ -108,7 +108,7 @@ export async function readState(
   const values = new Map<string, Entry>();
   // a page of the state ignores the limit of messages, and `state-<version>` asks for the page after that version
   const firstPage = await readHistory(context, channel, 'state', 1, quotas);
-  for (let page = firstPage; ; ) {
+  for (let page = firstPage; ;) {
     for (const entry of page.entries) {
       const isRemoval = entry.data === 'null';
       if (isRemoval) values.delete(entry.key!);

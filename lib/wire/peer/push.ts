@@ -374,7 +374,7 @@ export function splitIfOversized(push: Uint8Array): Uint8Array[] {
   if (push.length <= LIMITS.peerFrameBytesMax / 2) return [push];
   const bytes = bufferOver(push);
   const pushes: Uint8Array[] = [];
-  for (let at = 0, start = 0; at < bytes.length; ) {
+  for (let at = 0, start = 0; at < bytes.length;) {
     const mayCut = partAt(bytes, at) === PART.removed && (bytes[at]! & FACTS_MASK) === FACTS.removed;
     at += lengthAt(bytes, at);
     if (at >= bytes.length || (mayCut && at - start >= LIMITS.pushBytes)) {

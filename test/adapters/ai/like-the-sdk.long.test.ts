@@ -158,7 +158,7 @@ async function play(app: AppChat, { ask = 'hi', next }: Situation, hasOtherTab =
 
 const test = testsThatNeed(
   existsSync(join(LIBRARIES, 'node_modules/@ai-sdk/vue')),
-  'run npm ci --prefix test/surroundings/ai',
+  'run npm ci in test/surroundings/ai and test/surroundings/ai-6',
 );
 const loaded: Partial<Record<6 | 7, Promise<Sdk>>> = {};
 const sdkOf = (major: 6 | 7): Promise<Sdk> => (loaded[major] ??= loadSdk(major));

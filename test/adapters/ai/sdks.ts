@@ -73,8 +73,8 @@ const SOURCES: Record<string, string> = {
       return chat;
     }`,
   6: `
-    import { createOpenAI } from 'openai-for-6';
-    import { createTogetherAI } from 'togetherai-for-6';
+    import { createOpenAI } from '@ai-sdk/openai';
+    import { createTogetherAI } from '@ai-sdk/togetherai';
     import { React } from 'react.js';
     export const bindings = { React };
     export const providers = { openai: (options) => createOpenAI(options).chat, together: createTogetherAI };`,
@@ -95,12 +95,12 @@ const SOURCES: Record<string, string> = {
 
 const window = new Window();
 const { document, Element, SVGElement, navigator } = window;
-// since Node 21 it exists, and has no setter
+// Node's own has no setter
 Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
 Object.assign(globalThis, { window, document, Element, SVGElement });
 
 export async function loadSdk(major: 6 | 7): Promise<Sdk> {
-  const resolveDir = major === 6 ? ROOT : LIBRARIES;
+  const resolveDir = major === 6 ? `${LIBRARIES}-6` : LIBRARIES;
   const transport = fileURLToPath(new URL('../../../lib/adapters/ai/transport.js', import.meta.url));
   const output = new URL(`sdk-${major}.mjs`, import.meta.url);
   const compiled = (source: string, filename: string): string =>
@@ -113,7 +113,7 @@ export async function loadSdk(major: 6 | 7): Promise<Sdk> {
     });
     plugin.onLoad({ filter: /./, namespace: 'source' }, ({ path }) => ({
       contents: compiled(SOURCES[path]!, path),
-      resolveDir: path === 'react.js' ? resolveDir : LIBRARIES,
+      resolveDir,
     }));
     plugin.onLoad({ filter: /\.svelte\.js$/ }, async ({ path }) => ({
       contents: compiled(await readFile(path, 'utf8'), path),

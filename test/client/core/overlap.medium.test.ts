@@ -1,6 +1,6 @@
 /** A client that moves to another node reads over two connections, but the application gets each message once and in order. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ServerMessage } from '../../../lib/wire/messages.js';
 import { message, ScriptedClient } from './script.js';
 
@@ -61,7 +61,7 @@ function parsePosition(position: string): Map<string, number> {
   return new Map(items.map((item) => [item.slice(0, 8), Number.parseInt(item.slice(9), 36)]));
 }
 
-test('each message arrives once and in order, however two overlapping connections interleave', (t) => {
+test('each message arrives once and in order, however two overlapping connections interleave', async (t) => {
   const property = fc.property(anyEntries, fc.nat(ENTRIES_MAX), anyTurns, (entries, countBefore, turns) => {
     const s = new ScriptedClient().start();
     s.core.subscribe('room', 'start');
@@ -90,10 +90,10 @@ test('each message arrives once and in order, however two overlapping connection
     const end = parsePosition(s.core.readers.get('room')!.knownPosition!);
     for (const { log, index } of entries) if ((end.get(log) ?? 0) < index) throw new Error('the position fell behind');
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
-test('if two nodes order the logs differently, each message arrives once, and those of each publisher in order', (t) => {
+test('if two nodes order the logs differently, each message arrives once, and those of each publisher in order', async (t) => {
   const property = fc.property(anyEntries, anyTurns, (entries, turns) => {
     // the same entries in another order, except that those of one log or one publisher keep their order
     const reordered: Entry[] = [];
@@ -129,7 +129,7 @@ test('if two nodes order the logs differently, each message arrives once, and th
       if (seqs.some((n, i) => n !== i + 1)) throw new Error(`${name} came as ${seqs.join()}`);
     }
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 function haveSamePublisher(a: Entry, b: Entry): boolean {

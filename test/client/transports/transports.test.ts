@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { mock } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { WebSocketServer } from 'ws';
 import { CLOSE } from '../../../lib/base/errors.js';
 import { NODE } from '../../../lib/client/node-platform.js';
@@ -17,7 +17,7 @@ import { readJsonFrame } from '../../../lib/wire/client/codec-json.js';
 import type { ClientMessage } from '../../../lib/wire/messages.js';
 import { encodeData } from '../../../lib/wire/payload.js';
 
-test('a stream of server-sent events is parsed correctly, wherever its bytes are split', (t) => {
+test('a stream of server-sent events is parsed correctly, wherever its bytes are split', async (t) => {
   const text =
     ':\n\nretry: 1000\n\nevent: gap\nid: 1~a\ndata: {"ü":"€😀"}\n\ndata: one\r\ndata:two\r\n\r\nid: only\n\ndata\n\n';
   const bytes = new TextEncoder().encode(text);
@@ -34,7 +34,7 @@ test('a stream of server-sent events is parsed correctly, wherever its bytes are
     const events = parts.flatMap((part) => parser.push(part));
     return JSON.stringify(events) === JSON.stringify(expected);
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 300 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 300 }));
 });
 
 test.serial('a poll that is downloading is silent only since its last bytes', async (t) => {

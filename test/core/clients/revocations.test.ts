@@ -1,6 +1,6 @@
 /** Disconnecting and kicking users and revoking tokens, on all nodes of a cluster in virtual time. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CLOSE } from '../../../lib/base/errors.js';
 import { type RevocationRequest, Revocations } from '../../../lib/core/clients/access/revocations.js';
 import { REVOKE_TIMES, type RevocationResult } from '../../../lib/core/clients/access/spread.js';
@@ -191,7 +191,7 @@ test('a node that joins later refuses revoked tokens', (t) => {
   t.is(sink.closed?.code, CLOSE.unauthorized);
 });
 
-test('nodes that receive the same revocations in any order end up with the same list', (t) => {
+test('nodes that receive the same revocations in any order end up with the same list', async (t) => {
   const anyRequest = fc.record({
     kind: fc.constantFrom('disconnect' as const, 'kick' as const, 'user' as const, 'token' as const),
     subject: fc.constantFrom('alice', 'bob'),
@@ -212,7 +212,7 @@ test('nodes that receive the same revocations in any order end up with the same 
     const sorted = nodes.map((node) => node.all.map((entry) => JSON.stringify(entry)).sort());
     return [1, 2].every((i) => JSON.stringify(sorted[i]) === JSON.stringify(sorted[0]));
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 test('a revocation is deleted once no token to which it applies can still be valid', (t) => {

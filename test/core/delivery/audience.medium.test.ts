@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Audience } from '../../../lib/core/delivery/audience.js';
 import { Slices } from '../../../lib/core/runtime/slices.js';
 
@@ -58,7 +58,7 @@ test('if messages come faster than slices deliver them, the sender does the work
   }
 });
 
-test('each reader gets exactly the messages sent after it was added, while others join, leave or are served early', (t) => {
+test('each reader gets exactly the messages sent after it was added, while others join, leave or are served early', async (t) => {
   const step = fc.tuple(fc.constantFrom('add', 'delete', 'early', 'send', 'turn'), fc.nat(400));
   const property = fc.property(fc.nat(300), fc.array(step, { maxLength: 30, size: 'max' }), (size, steps) => {
     const { slices, fanOut, audience, readers, add, send } = createRoom(size);
@@ -82,5 +82,5 @@ test('each reader gets exactly the messages sent after it was added, while other
     const goneGotNoMore = [...gone].every(([{ got }, count]) => got.length === count);
     return readers.every(hasAll) && goneGotNoMore && audience.size === readers.length && fanOut.waitingBytes === 0;
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 40 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 40 }));
 });

@@ -79,7 +79,7 @@ export class KeyedCluster extends TestCluster {
 
   state(node = this.live[0]!, channel = 'room'): Record<string, unknown> {
     const values: Record<string, unknown> = {};
-    for (let after = 'state'; ; ) {
+    for (let after = 'state'; ;) {
       const { entries, hasMore } = this.page(node, after, channel);
       for (const { key, data } of entries) {
         if (data === 'null') delete values[key!];

@@ -33,7 +33,7 @@ async function subscribed(t: ExecutionContext, url: string, lastEventId?: string
 function readerOf(node: Node): (wanted: string) => Promise<string> {
   const reader = toEventStream(node, 'a', new Request('http://127.0.0.1/')).body!.getReader();
   return async (wanted) => {
-    for (let text = ''; ; ) {
+    for (let text = ''; ;) {
       const { done, value } = await reader.read();
       const chunk = done ? '' : Buffer.from(value).toString();
       text += chunk;

@@ -1,6 +1,6 @@
 /** Random messages and queries. Whatever a client sends, the node keeps running and serves the others. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { readServerMsgpack } from '../../wire/client/client-msgpack.js';
 import { call, post, startNode, TestSocket, until } from '../running.js';
@@ -59,7 +59,7 @@ for (const subprotocol of ['halod.v1.json', 'halod.v1.msgpack']) {
     const decode = (data: Buffer) => (isJson ? JSON.parse(data.toString()) : readServerMsgpack(data));
     const other = await new TestSocket(t, `${node.url}/v1/ws?user=other`).opened();
     await other.waitFor('subscribed');
-    for (const messages of fc.sample(fc.array(message, { minLength: 1, maxLength: 30 }), { seed, numRuns: 60 })) {
+    for (const messages of await fc.sample(fc.array(message, { minLength: 1, maxLength: 30 }), { seed, numRuns: 60 })) {
       const client = await new TestSocket(t, `${node.url}/v1/ws`, [subprotocol], { decode }).opened();
       for (const each of messages) client.ws.send(isJson ? JSON.stringify(each) : packr.pack(each));
       // the answer to a ping shows that the node has handled all messages before it
@@ -84,7 +84,7 @@ test('any query is answered, and never with an internal error', async (t) => {
     fc.constantFrom('channel', 'user', 'after', 'limit', 'wait', 'relay', 'token'),
     fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('now', 'start', '0', '1~')),
   );
-  for (const [path, fields] of fc.sample(fc.tuple(fc.constantFrom(...paths), query), { seed, numRuns: 150 })) {
+  for (const [path, fields] of await fc.sample(fc.tuple(fc.constantFrom(...paths), query), { seed, numRuns: 150 })) {
     const { status, body } = await call(node, `${path}?${new URLSearchParams({ ...fields, wait: '0' })}`);
     // 504 only says that the answer took too long
     t.true(status < 500 || status === 504, `${path} ${JSON.stringify(fields)} ${status} ${JSON.stringify(body)}`);

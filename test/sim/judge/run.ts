@@ -132,7 +132,7 @@ class JudgeRun {
       browser?.calmDown();
       many?.calmDown();
       const isBusy = () => history.outages.some(({ to }) => to === NEVER) || this.#callers.unanswered > 0;
-      for (const until = world.now + ANSWER_MS; isBusy() && world.now < until; ) world.run(world.now + 500);
+      for (const until = world.now + ANSWER_MS; isBusy() && world.now < until;) world.run(world.now + 500);
       if (isBusy())
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
       // it begins when the nodes have met, so no split excuses what it gets

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { unpack } from 'msgpackr';
 import { type ErrorBody, HalodError } from '../../../lib/base/errors.js';
 import { LIMITS } from '../../../lib/base/limits.js';
@@ -99,10 +99,10 @@ test('wherever data is in a frame, its text is kept as it was sent, except that 
   );
 });
 
-test('any JSON value goes through publish unchanged', (t) => {
+test('any JSON value goes through publish unchanged', async (t) => {
   const seed = Date.now() % 1e9;
   t.log(`seed ${seed}`);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ before: fc.jsonValue(), data: fc.jsonValue({ maxDepth: 5 }), after: fc.jsonValue() }), {
         maxLength: 5,
@@ -221,8 +221,8 @@ test('bytes in a history answer become base64 in JSON', (t) => {
   t.is(answer.messages[0].encoding, 'base64');
 });
 
-test('any bytes are unchanged after encoding as base64 and decoding', (t) => {
-  fc.assert(
+test('any bytes are unchanged after encoding as base64 and decoding', async (t) => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 300 }),
       (bytes) => void t.deepEqual(decodeBase64(encodeBase64(bytes)), bytes),
@@ -232,7 +232,7 @@ test('any bytes are unchanged after encoding as base64 and decoding', (t) => {
   t.is(encodeBase64(new Uint8Array(100_000)).length, 133_336);
 });
 
-test('whatever a frame contains, only a HalodError is thrown', (t) => {
+test('whatever a frame contains, only a HalodError is thrown', async (t) => {
   const seed = Date.now() % 1e9;
   t.log(`seed ${seed}`);
   const allowHalodError = (act: () => void): void => {
@@ -242,21 +242,21 @@ test('whatever a frame contains, only a HalodError is thrown', (t) => {
       if (!(error instanceof HalodError)) throw error;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => allowHalodError(() => read(bytes))),
     { seed, numRuns: 3_000 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => allowHalodError(() => read(text))),
     { seed, numRuns: 1_000 },
   );
   t.pass();
 });
 
-test('the MessagePack scanner accepts encoded messages, and no truncated ones', (t) => {
+test('the MessagePack scanner accepts encoded messages, and no truncated ones', async (t) => {
   const seed = Date.now() % 1e9;
   t.log(`seed ${seed}`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 8 }), fc.nat(), (value, cut) => {
       const bytes = clientMsgpack({ value });
       scanMsgpack(bytes);

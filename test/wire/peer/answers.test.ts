@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { AppendResult } from '../../../lib/wire/entry/entry.js';
 import { AnswersReader, AnswersWriter } from '../../../lib/wire/peer/answers.js';
 
@@ -27,14 +27,14 @@ test('answers have the same bytes in every version', (t) => {
   ]);
 });
 
-test('random bytes are refused as malformed, or read as answers', (t) => {
+test('random bytes are refused as malformed, or read as answers', async (t) => {
   const read = (bytes: Uint8Array): boolean => {
     try {
-      for (const reader = new AnswersReader(bytes); reader.next(); ) reader.resultFor('x');
+      for (const reader = new AnswersReader(bytes); reader.next();) reader.resultFor('x');
       return true;
     } catch (error) {
       return (error as Error).message.startsWith('malformed bytes');
     }
   };
-  t.notThrows(() => fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), read), { seed: 1 }));
+  await t.notThrowsAsync(fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), read), { seed: 1 }));
 });

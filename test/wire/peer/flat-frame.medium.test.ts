@@ -1,6 +1,6 @@
 /** The fast path for frames between nodes gives the same results as msgpackr, or none. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { readFlatFrame, writeFlatFrame } from '../../../lib/wire/peer/flat-frame.js';
 
@@ -18,9 +18,9 @@ const flatField = fc.oneof(
 );
 const flatMessages = fc.array(fc.array(flatField, { maxLength: 4 }), { maxLength: 4 });
 
-test('flat frames are written and read as msgpackr does it', (t) => {
+test('flat frames are written and read as msgpackr does it', async (t) => {
   const longest = [Array(13).fill(Array(15).fill(1))] as [unknown[][]];
-  fc.assert(
+  await fc.assert(
     fc.property(flatMessages, (messages) => {
       const frame = pack(messages);
       t.true(frame.equals(writeFlatFrame(HEAD, messages)!));
@@ -40,8 +40,8 @@ test('all other frames are left to msgpackr', (t) => {
     t.is(readFlatFrame(HEAD, packr.pack(frame)), null);
 });
 
-test('a damaged frame is either not read, or read as msgpackr reads it', (t) => {
-  fc.assert(
+test('a damaged frame is either not read, or read as msgpackr reads it', async (t) => {
+  await fc.assert(
     fc.property(flatMessages, fc.nat(40), fc.nat(255), (messages, at, byte) => {
       const frame = pack(messages);
       t.is(readFlatFrame(HEAD, frame.subarray(0, at % frame.length)), null);

@@ -1,6 +1,6 @@
 /** The items of a page, packed for another node. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MalformedFrame } from '../../../lib/base/errors.js';
 import { bytesOf } from '../../../lib/wire/entry/entry-bytes.js';
 import { viewOf } from '../../../lib/wire/entry/entry-head.js';
@@ -25,14 +25,14 @@ const ITEM = fc.oneof(
   fc.tuple(stamp, fc.constantFrom('', 'order:é')).map(([at, name]) => gapItem(at, 70_000, name, 'size')),
 );
 
-test('entries and gaps arrive as they were sent, and do not depend on their frame', (t) => {
+test('entries and gaps arrive as they were sent, and do not depend on their frame', async (t) => {
   const check = fc.property(fc.array(ITEM), (items) => {
     const packed = packItems(items);
     const received = unpackItems(packed);
     packed.fill(0);
     t.deepEqual(received.map(shown), items.map(shown));
   });
-  fc.assert(check, { seed: 1, numRuns: 50 });
+  await fc.assert(check, { seed: 1, numRuns: 50 });
 });
 
 test('a page that ends within an item is refused', (t) => {

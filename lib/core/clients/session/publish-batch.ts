@@ -24,8 +24,7 @@ export interface BatchPorts {
 
 /** Adds the time in hooks to each age, so that a slow attempt cannot bring back a message that was stored and deleted meanwhile. */
 export function withAddedAge(items: readonly PublishItem[], waitedMs: number): PublishItem[] {
-  // with a spread, the V8 of Node 20 gives each copy a hidden class of its own, which slows down everything that reads it
-  return items.map((item) => Object.assign({}, item, { ageMs: (item.ageMs ?? 0) + waitedMs }));
+  return items.map((item) => ({ ...item, ageMs: (item.ageMs ?? 0) + waitedMs }));
 }
 
 /** Publishes all items at once, because the next frame of a connection must not overtake this one. */

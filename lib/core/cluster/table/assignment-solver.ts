@@ -104,7 +104,7 @@ class Solver {
       (a, b) => this.prices[a]! - this.prices[b]! || a - b,
     );
     let left = count;
-    for (let start = 0; start < byPrice.length; ) {
+    for (let start = 0; start < byPrice.length;) {
       this.#hubPrice = this.prices[byPrice[start]!]!;
       let end = start;
       let space = 0;

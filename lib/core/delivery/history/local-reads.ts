@@ -336,7 +336,7 @@ export class LocalReads {
     const { entries } = this.#store;
     const oldest = this.#startOfHistory(channel);
     let index = channel.length;
-    for (let left = count; index > oldest && left > 0; ) {
+    for (let left = count; index > oldest && left > 0;) {
       const address = channel.at(--index)!;
       const { isEndWithoutContent, isMessage, stamp } = entries.at(address);
       const isAfterEnd = channel.hasEnded && stamp > channel.endStamp;

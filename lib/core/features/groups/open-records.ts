@@ -60,7 +60,7 @@ class RecordsReader extends ByteReader {
   }
 
   *all(): Generator<SavedRecord> {
-    for (let stamp = 0; !this.atEnd; ) {
+    for (let stamp = 0; !this.atEnd;) {
       stamp += this.uint();
       yield { stamp, rank: this.uint(), tries: this.uint(), lease: this.uint() };
     }

@@ -44,7 +44,7 @@ function* countWork(
   for (const channel of found) {
     // equal stamps are ordered by slot
     let from = channel.slot.number > rank ? stamp : stamp + 1;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       // look the index up again in each step, because retention may have trimmed the channel meanwhile
       const first = store.entries.indexOfStamp(channel, from);
       const end = Math.min(channel.length, first + ENTRIES_PER_STEP);

@@ -125,7 +125,7 @@ export class ItemWindow {
 
   #indexAfter(place: PatternPlace): number {
     let low = this.#items.first;
-    for (let high = this.#items.end; low < high; ) {
+    for (let high = this.#items.end; low < high;) {
       const middle = Math.floor((low + high) / 2);
       if (comparePlaces(this.#items.at(middle)!, place) <= 0) low = middle + 1;
       else high = middle;

@@ -322,7 +322,7 @@ export class Compaction {
 
   /** Adds about this many bytes to the snapshot, and ends it once it is complete. */
   #write(bytes: number): void {
-    for (let left = bytes; left > 0 && this.#snapshot !== null; ) {
+    for (let left = bytes; left > 0 && this.#snapshot !== null;) {
       const batch = takeBatch(this.#snapshot, Math.min(left, BATCH_BYTES));
       left -= batch.bytes;
       if (batch.bytes > 0 && !this.#port.addToSnapshot(...batch.records)) this.#giveUp();

@@ -18,8 +18,7 @@ const COLLECTED_BYTES_MAX = 32 * 1024 * 1024;
 
 /** `import`: a restored backup, or a file of a format without snapshots. It is read whole, and merged with the others. */
 export type JournalFileKind =
-  | { readonly kind: 'log' | 'import' }
-  | { readonly kind: 'snapshot'; readonly shard: number };
+  { readonly kind: 'log' | 'import' } | { readonly kind: 'snapshot'; readonly shard: number };
 
 /** Lists of files are sorted by `number`, which rises with each new file. */
 export type JournalFile = JournalFileKind & { readonly number: number; readonly bytes: number };
@@ -121,7 +120,7 @@ export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boole
  * visited as one part.
  */
 function visitParts(bytes: Buffer, visit: (slot: Slot | null, start: number, end: number) => void): void {
-  for (let at = 0, start = 0; at < bytes.length; ) {
+  for (let at = 0, start = 0; at < bytes.length;) {
     const slot = slotOfPart(bytes, at);
     // a malformed length is left for `Receiver` to report
     at = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));

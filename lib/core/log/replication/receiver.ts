@@ -112,7 +112,7 @@ export class Receiver {
     this.#run = null;
     if (this.#survivors.length > 0) this.#survivors = [];
     if (this.#refusedSlots.size > 0) this.#refusedSlots = new Set();
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = at + HEAD_BYTES <= bytes.length ? lengthAt(bytes, at) : 0;
       if (length <= HEAD_BYTES || at + length > bytes.length) malformed('length of a part');
       const part = partAt(bytes, at);

@@ -102,7 +102,7 @@ export class Entries extends Segments {
   /** The index of the channel's first entry with this stamp or a higher one; its length if there is none. */
   indexOfStamp(channel: Channel, stamp: number): number {
     let low = 0;
-    for (let high = channel.length; low < high; ) {
+    for (let high = channel.length; low < high;) {
       const middle = (low + high) >> 1;
       if (this.stampOf(channel.at(middle)!) < stamp) low = middle + 1;
       else high = middle;
@@ -112,7 +112,7 @@ export class Entries extends Segments {
 
   /** The addresses of the channel's entries in this range of stamps. If the channel changes meanwhile, one may come twice. */
   *between(channel: Channel, firstStamp: number, lastStamp: number): Iterable<number> {
-    for (let i = this.indexOfStamp(channel, firstStamp); i < channel.length; ) {
+    for (let i = this.indexOfStamp(channel, firstStamp); i < channel.length;) {
       const address = channel.at(i)!;
       const stamp = this.stampOf(address);
       if (stamp > lastStamp) return;

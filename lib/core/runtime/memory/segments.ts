@@ -204,7 +204,7 @@ export class Segments {
    * because a start or a join stores one slot after the other.
    */
   *oldestFirst(firstSegment = 0): Generator<number> {
-    for (let from = firstSegment; ; ) {
+    for (let from = firstSegment; ;) {
       const { number, end } = this.#open;
       yield* this.#merged(from);
       // entries that were added meanwhile need another pass
@@ -289,7 +289,7 @@ export class Segments {
   /** Holds no reference to the segment between two entries, so that its memory can be freed. */
   *#addressesIn(number: number): Generator<number> {
     const start = number * ADDRESSES_PER_SEGMENT;
-    for (let at = this.#nextHeld(start, 0); at !== null; ) {
+    for (let at = this.#nextHeld(start, 0); at !== null;) {
       const length = this.lengthOf(start + at);
       yield start + at;
       at = this.#nextHeld(start, at + length);

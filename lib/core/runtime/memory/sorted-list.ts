@@ -43,7 +43,7 @@ export class SortedList<T> {
    * replace the current item while iterating.
    */
   *from(isReached: (item: T) => boolean): Generator<T, void> {
-    for (let [at, index] = this.#find(isReached); at < this.#blocks.length; ) {
+    for (let [at, index] = this.#find(isReached); at < this.#blocks.length;) {
       const items = this.#blocks[at]!.slice(index);
       yield* items;
       [at, index] = this.#find((other) => this.#compare(other, items.at(-1)!) > 0);

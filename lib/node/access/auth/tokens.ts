@@ -3,7 +3,7 @@
  * configured key set. Claims are only read after the signature was checked.
  */
 
-import { createHash, subtle } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { JWTPayload } from 'jose';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -88,7 +88,7 @@ export function idOfSecret(kind: 'api' | 'token', secret: string): string {
 /** Called once for each secret, because importing a key takes as long as checking a signature. */
 async function importSecret(secret: string): Promise<VerificationKey> {
   const hmac = { name: 'HMAC', hash: 'SHA-256' };
-  const key = await subtle.importKey('raw', new TextEncoder().encode(secret), hmac, false, ['verify']);
+  const key = await crypto.subtle.importKey('raw', new TextEncoder().encode(secret), hmac, false, ['verify']);
   return { id: idOfSecret('token', secret), key, secret };
 }
 

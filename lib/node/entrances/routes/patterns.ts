@@ -116,7 +116,7 @@ async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Pro
   const channels = new Map<string, Map<string, string>>();
   const base64: Record<string, string[]> = Object.create(null);
   let bytes = 0;
-  for (let after: string | undefined = 'state'; after !== undefined; ) {
+  for (let after: string | undefined = 'state'; after !== undefined;) {
     if (areInDebt(quotas)) throw rateError();
     const page = await readStatePage(reading, after);
     for (const { entry } of page.messages) {

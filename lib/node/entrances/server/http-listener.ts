@@ -31,7 +31,7 @@ const SILENCE_TIMEOUT_MS = 120_000;
 const FAST_PATH_WAIT_MS = 1_000;
 const HEADERS_MAX = 100;
 const HEADER_BYTES_MAX = 16 * 1024;
-/** With the higher default mark of Node 22, a request that waits would hold two chunks of its body instead of one. */
+/** With Node's default mark, a request that waits would hold two chunks of its body instead of one. */
 const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true, highWaterMark: 16 * 1024 } as const;
 
 export class HttpListener {
@@ -98,7 +98,6 @@ export class HttpListener {
       });
       this.#netServer = this.#tls.server;
     }
-    avoidHiddenClasses();
     const server = this.#netServer;
     return new Promise((resolve, reject) => {
       server.once('error', reject);
@@ -162,14 +161,6 @@ export class HttpListener {
     this.#tls?.destroyHandshakes();
     this.#sockets.destroyAll();
   }
-}
-
-/**
- * Node's `Socket` spreads its options and then adds fields. For that, the V8 of Node 20 creates new hidden classes each time, which takes a
- * tenth of a connection's cost, until it has seen options of many shapes. So this creates sockets with many shapes of options in advance.
- */
-function avoidHiddenClasses(): void {
-  for (let shape = 0; shape < 24; shape++) new Socket({ [`shape${shape}`]: true });
 }
 
 /** Answers an invalid request, a header that is too large, or a request that takes too long. */

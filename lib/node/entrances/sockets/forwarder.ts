@@ -107,7 +107,7 @@ export class Forwarder {
       agent.destroy();
       this.#agents.delete(other);
     }
-    const agent = new (moduleFor(record.url).Agent)({ keepAlive: true, noDelay: true });
+    const agent = new (moduleFor(record.url).Agent)({ keepAlive: true });
     this.#agents.set(id, agent);
     return agent;
   }

@@ -121,7 +121,7 @@ export async function readStatePage(reading: PatternReading, after: string): Pro
   await readableChannels(client, match, [], context); // throws if the pattern is forbidden
   const choice = { names: [match], isLiteral: false };
   const shown: HistoryMessage[] = [];
-  for (let cursor = after.replace(STATE, ''); !pendingReads.isClosed; ) {
+  for (let cursor = after.replace(STATE, ''); !pendingReads.isClosed;) {
     const { entries, next } = await query<PatternStatePage>(context, (core, answer, now) =>
       core.readPatternState(choice, cursor, answer, now),
     );

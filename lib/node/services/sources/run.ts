@@ -99,7 +99,7 @@ export class SourceRun {
 
   async #keepPublishing(first: Checkpoint): Promise<never> {
     await this.#publish(first);
-    for (let isLastCheckpointEmpty = false; ; ) {
+    for (let isLastCheckpointEmpty = false; ;) {
       const items = await this.#reader.take(IDLE_MS);
       if (items.length === 0 && isLastCheckpointEmpty) continue;
       const messages = this.#advance(items);
@@ -147,7 +147,7 @@ export class SourceRun {
 
   /** Stores the status whenever it has changed, so that every node can show it. */
   async #keepReporting(): Promise<never> {
-    for (let saved = '', hadCaveat = false; ; ) {
+    for (let saved = '', hadCaveat = false; ;) {
       await delay(STATUS_INTERVAL_MS, undefined, { signal: this.#stopped.signal });
       const { caveat } = this.#reader;
       if (caveat !== undefined && !hadCaveat) this.#listener.warn(caveat, 'caveat');

@@ -1,6 +1,6 @@
 /** Tests the parts of the membership one by one. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { Gossip } from '../../../../lib/core/cluster/membership/gossip.js';
 import { Neighbours } from '../../../../lib/core/cluster/membership/neighbours.js';
@@ -67,27 +67,31 @@ const anyNews = fc.record({
   failed: fc.boolean(),
 });
 
-test('the same records and failures give the same view and digest, in any order and however often they arrive', (t) => {
-  fc.assert(
-    fc.property(fc.array(anyNews, { maxLength: 20 }), fc.infiniteStream(fc.nat()), (items, chance) => {
-      const one = emptyView();
-      const other = emptyView();
-      for (const item of items) apply(one, item);
-      const shuffled = items
-        .map((item) => [chance.next().value as number, item] as const)
-        .sort((x, y) => x[0] - y[0])
-        .map(([, item]) => item);
-      // here all records come before the first failure, as in a `news` message
-      for (const item of shuffled) apply(other, { ...item, failed: false });
-      for (const item of shuffled) apply(other, item);
-      for (const item of items) apply(other, item);
-      for (const item of shuffled) apply(one, item);
-      t.is(one.digest, other.digest);
-      t.deepEqual(
-        one.entries.map((e) => [e.id, e.state]),
-        other.entries.map((e) => [e.id, e.state]),
-      );
-    }),
+test('the same records and failures give the same view and digest, in any order and however often they arrive', async (t) => {
+  await fc.assert(
+    fc.property(
+      fc.array(anyNews, { maxLength: 20 }),
+      fc.iterator(fc.nat(), { minLength: Infinity }),
+      (items, chance) => {
+        const one = emptyView();
+        const other = emptyView();
+        for (const item of items) apply(one, item);
+        const shuffled = items
+          .map((item) => [chance.next().value as number, item] as const)
+          .sort((x, y) => x[0] - y[0])
+          .map(([, item]) => item);
+        // here all records come before the first failure, as in a `news` message
+        for (const item of shuffled) apply(other, { ...item, failed: false });
+        for (const item of shuffled) apply(other, item);
+        for (const item of items) apply(other, item);
+        for (const item of shuffled) apply(one, item);
+        t.is(one.digest, other.digest);
+        t.deepEqual(
+          one.entries.map((e) => [e.id, e.state]),
+          other.entries.map((e) => [e.id, e.state]),
+        );
+      },
+    ),
     { seed: 1, numRuns: 3_000, verbose: true },
   );
 });

@@ -1,6 +1,6 @@
 /** Compares `SuspicionDeadlines` with a simple list, over random steps. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Suspicion } from '../../../../lib/core/cluster/membership/suspicion.js';
 import { SuspicionDeadlines } from '../../../../lib/core/cluster/membership/suspicion-deadlines.js';
 import type { MemberEntry } from '../../../../lib/core/cluster/membership/view.js';
@@ -19,8 +19,8 @@ const step = fc.record({
   inMs: fc.integer({ min: 0, max: 50 }),
 });
 
-test('a check visits each open suspicion that is due, or all if the number of confirmations needed has changed', (t) => {
-  fc.assert(
+test('a check visits each open suspicion that is due, or all if the number of confirmations needed has changed', async (t) => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
       const deadlines = new SuspicionDeadlines();
       const scheduled: (ReturnType<typeof suspect> & { dueAt: number })[] = [];

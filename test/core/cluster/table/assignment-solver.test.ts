@@ -1,6 +1,6 @@
 /** The assignment solver finds the lowest sum of costs, even from only the cheapest nodes for each slot. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Assignment } from '../../../../lib/core/cluster/table/assignment.js';
 import { solveAssignment } from '../../../../lib/core/cluster/table/assignment-solver.js';
 import { CandidateLists } from '../../../../lib/core/cluster/table/candidates.js';
@@ -23,7 +23,7 @@ function solve(
   return finish(solveAssignment({ slots, depth, bounds, stride, nodes, costs }));
 }
 
-test('finds the optimum over all nodes from some candidates, or returns undefined if they are too few', (t) => {
+test('finds the optimum over all nodes from some candidates, or returns undefined if they are too few', async (t) => {
   let tooFew = 0;
   let enough = 0;
   const property = fc.property(anyParameters, anyMembers, fc.nat(), ({ slots, loadTolerance }, unsorted, random) => {
@@ -37,7 +37,7 @@ test('finds the optimum over all nodes from some candidates, or returns undefine
       t.deepEqual(fromSome.owners, fromAll?.owners);
     }
   });
-  fc.assert(property, { ...seeded(t.log), numRuns: 150 });
+  await fc.assert(property, { ...seeded(t.log), numRuns: 150 });
   t.true(tooFew > 0 && enough > 0, `${tooFew} times too few candidates, ${enough} times enough`);
 });
 

@@ -1,7 +1,7 @@
 /** The hash that gives each channel its slot. */
 
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { digest64 } from '../../../../lib/core/cluster/table/table.js';
 import { hash32, slotOf } from '../../../../lib/wire/slot.js';
 import { seeded } from './memberships.js';
@@ -47,7 +47,7 @@ test('gives the published values of MurmurHash3_x86_32', (t) => {
   for (const [text, seed, hash] of VECTORS) t.is(hash32(text, seed), hash, `${JSON.stringify(text)} with seed ${seed}`);
 });
 
-test('hashes the UTF-8 bytes of any string, lone surrogates as U+FFFD', (t) => {
+test('hashes the UTF-8 bytes of any string, lone surrogates as U+FFFD', async (t) => {
   const encoder = new TextEncoder();
   const units = fc.array(
     fc.oneof(fc.nat(0x7f), fc.nat(0x7ff), fc.nat(0xffff), fc.integer({ min: 0xd800, max: 0xdfff })),
@@ -56,7 +56,7 @@ test('hashes the UTF-8 bytes of any string, lone surrogates as U+FFFD', (t) => {
     const text = String.fromCharCode(...codes);
     t.is(hash32(text, seed), hashOfBytes(encoder.encode(text), seed));
   });
-  fc.assert(property, { ...seeded(t.log), numRuns: 2_000 });
+  await fc.assert(property, { ...seeded(t.log), numRuns: 2_000 });
 });
 
 test('never changes the slot of a channel', (t) => {

@@ -1,5 +1,5 @@
 /** Members for the tests of the table: chosen by the test, or at random by fast-check. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TableMember, TableParameters } from '../../../../lib/core/cluster/table/types.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
 

@@ -1,6 +1,6 @@
 /** Compares the table with a slow and simple computation of the same table, the oracle (oracle.ts). */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Scores, scoreKeys } from '../../../../lib/core/cluster/table/scores.js';
 import { buildTable } from '../../../../lib/core/cluster/table/table.js';
 import type { TableMember } from '../../../../lib/core/cluster/table/types.js';
@@ -53,16 +53,16 @@ test('agrees with the oracle where 16 candidates per slot (`DEPTH_INITIAL` in la
   t.deepEqual(differingSlots(members, 64, 0), []);
 });
 
-test('agrees with the oracle on random memberships of equal weight', (t) => {
+test('agrees with the oracle on random memberships of equal weight', async (t) => {
   const property = fc.property(anyParameters, anyEqualMembers, ({ slots, loadTolerance }, members) => {
     t.deepEqual(differingSlots(members, slots, loadTolerance), []);
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('agrees with the oracle on random memberships of any weight', (t) => {
+test('agrees with the oracle on random memberships of any weight', async (t) => {
   const property = fc.property(anyParameters, anyMembers, ({ slots, loadTolerance }, members) => {
     t.deepEqual(differingSlots(members, slots, loadTolerance), []);
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });

@@ -1,6 +1,6 @@
 /** The difference between two tables, and the forecast of what a join, leave or change of weight moves. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { diffTables, planChange } from '../../../../lib/core/cluster/table/plan.js';
 import { buildTable } from '../../../../lib/core/cluster/table/table.js';
 import type { TableParameters } from '../../../../lib/core/cluster/table/types.js';
@@ -8,7 +8,7 @@ import { anyMembers, anyParameters, countTo, idOf, membersOf, seeded } from './m
 
 const PARAMETERS: TableParameters = { slots: 1_024, copies: 3, loadTolerance: 0 };
 
-test('counts a moved slot as gained by its new owner and as lost by its old one', (t) => {
+test('counts a moved slot as gained by its new owner and as lost by its old one', async (t) => {
   const property = fc.property(anyParameters, anyMembers, anyMembers, (parameters, membersBefore, membersAfter) => {
     const before = buildTable(parameters, membersBefore);
     const after = buildTable(parameters, membersAfter);
@@ -34,7 +34,7 @@ test('counts a moved slot as gained by its new owner and as lost by its old one'
       t.deepEqual(sources, before.holdersOf(slot));
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
 test('finds no difference between a table and itself', (t) => {

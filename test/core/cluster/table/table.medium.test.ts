@@ -1,7 +1,7 @@
 /** What every slot table guarantees, for random members: balance, copies in different zones, and few moved slots. */
 
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LayoutCache } from '../../../../lib/core/cluster/table/layout.js';
 import { balanceOf } from '../../../../lib/core/cluster/table/plan.js';
 import { buildTable, type Table, tableInSteps } from '../../../../lib/core/cluster/table/table.js';
@@ -27,7 +27,7 @@ function contentOf(table: Table): unknown {
   return { iteration: table.iteration, owners: [...table.owners], holders: [...table.holders], orders };
 }
 
-test('does not depend on the order in which members are given', (t) => {
+test('does not depend on the order in which members are given', async (t) => {
   const property = fc.property(
     anyParameters,
     anyMembers,
@@ -39,10 +39,10 @@ test('does not depend on the order in which members are given', (t) => {
       t.deepEqual(contentOf(buildTable(parameters, shuffled)), contentOf(buildTable(parameters, given)));
     },
   );
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('gives each node the floor or the ceiling of its share by weight, plus or minus the tolerance', (t) => {
+test('gives each node the floor or the ceiling of its share by weight, plus or minus the tolerance', async (t) => {
   const property = fc.property(anyParameters, anyMembers, (parameters, members) => {
     const table = buildTable(parameters, members);
     const weights = members.reduce((sum, member) => sum + member.weight, 0);
@@ -55,7 +55,7 @@ test('gives each node the floor or the ceiling of its share by weight, plus or m
       );
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
 test('with up to 256 equal nodes, slot counts differ by at most one', (t) => {
@@ -67,7 +67,7 @@ test('with up to 256 equal nodes, slot counts differ by at most one', (t) => {
   }
 });
 
-test('places each slot on `copies` different live nodes, or on all if there are fewer, owner first', (t) => {
+test('places each slot on `copies` different live nodes, or on all if there are fewer, owner first', async (t) => {
   const property = fc.property(anyParameters, anyMembers, fc.nat(), (parameters, members, mask) => {
     const table = buildTable(parameters, withDead(members, mask));
     const live = new Set(table.members.filter((member) => member.live).map((member) => member.id));
@@ -78,10 +78,10 @@ test('places each slot on `copies` different live nodes, or on all if there are 
       t.is(holders[0], table.ownerOf(slot));
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('spreads the copies of a slot over as many zones as possible while all nodes are live', (t) => {
+test('spreads the copies of a slot over as many zones as possible while all nodes are live', async (t) => {
   const property = fc.property(anyParameters, anyMembers, (parameters, members) => {
     const table = buildTable(parameters, members);
     const zones = new Set(members.map((member) => member.zone)).size;
@@ -91,7 +91,7 @@ test('spreads the copies of a slot over as many zones as possible while all node
       if (zones > 1 && holders.length > 1) t.is(zoneCount(table, holders.slice(0, 2)), 2);
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
 test('places each slot in two zones, even if one of them has only one of the 60 nodes', (t) => {
@@ -102,17 +102,17 @@ test('places each slot in two zones, even if one of them has only one of the 60 
   for (let slot = 0; slot < PLAIN.slots; slot++) t.is(zoneCount(table, table.holdersOf(slot).slice(0, 2)), 2);
 });
 
-test('has one of three copies in a second zone as long as a node there is live, whichever others have died', (t) => {
+test('has one of three copies in a second zone as long as a node there is live, whichever others have died', async (t) => {
   const property = fc.property(anyMembers, fc.nat(), (members, mask) => {
     const table = buildTable(PLAIN, withDead(members, mask));
     const live = table.members.filter((member) => member.live);
     if (live.length < 3 || new Set(live.map((member) => member.zone)).size < 2) return;
     for (let slot = 0; slot < PLAIN.slots; slot++) t.true(zoneCount(table, table.holdersOf(slot)) >= 2);
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('is the same if it is built in steps, with other tables built in between', (t) => {
+test('is the same if it is built in steps, with other tables built in between', async (t) => {
   const property = fc.property(anyParameters, anyMembers, anyMembers, fc.nat(20), (parameters, members, others, at) => {
     const cache = new LayoutCache();
     const steps = tableInSteps(parameters, members, cache);
@@ -122,10 +122,10 @@ test('is the same if it is built in steps, with other tables built in between', 
     }
     t.deepEqual(step.value.holders, buildTable(parameters, members).holders);
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('after a crash, moves only the slots of the dead node, each to its first copy', (t) => {
+test('after a crash, moves only the slots of the dead node, each to its first copy', async (t) => {
   const property = fc.property(anyParameters, anyMembers, fc.nat(), fc.nat(), (parameters, members, mask, pick) => {
     const before = withDead(members, mask);
     const live = before.filter((member) => member.live);
@@ -140,20 +140,20 @@ test('after a crash, moves only the slots of the dead node, each to its first co
       t.is(tableAfter.ownerOf(slot), owner === dying.id ? firstCopy : owner);
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('is exactly the same as before when dead nodes have returned', (t) => {
+test('is exactly the same as before when dead nodes have returned', async (t) => {
   const property = fc.property(anyParameters, anyMembers, fc.nat(), (parameters, members, mask) => {
     const cache = new LayoutCache();
     const before = contentOf(buildTable(parameters, members, cache));
     buildTable(parameters, withDead(members, mask), cache);
     t.deepEqual(contentOf(buildTable(parameters, members, cache)), before);
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
-test('gives the same table whatever other tables the cache has computed before', (t) => {
+test('gives the same table whatever other tables the cache has computed before', async (t) => {
   const step = fc.record({
     member: fc.integer({ min: 1, max: 60 }),
     weight: fc.constantFrom(1, 1, 1, 2, 5),
@@ -173,7 +173,7 @@ test('gives the same table whatever other tables the cache has computed before',
       t.deepEqual(contentOf(buildTable(parameters, given, cache)), contentOf(buildTable(parameters, given)));
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
 test('gives the same table after 200 single joins and leaves as without a cache', (t) => {
@@ -199,7 +199,7 @@ test('does not change a table when its cache computes others', (t) => {
   t.deepEqual(contentOf(table), before);
 });
 
-test("gives a slot to the first live member in the slot's order, and its first copy to the second", (t) => {
+test("gives a slot to the first live member in the slot's order, and its first copy to the second", async (t) => {
   const property = fc.property(anyParameters, anyMembers, fc.nat(), (parameters, members, mask) => {
     const table = buildTable(parameters, withDead(members, mask));
     const live = new Set(table.members.filter((member) => member.live).map((member) => member.id));
@@ -210,7 +210,7 @@ test("gives a slot to the first live member in the slot's order, and its first c
       t.deepEqual(order.filter((id) => live.has(id)).slice(0, holders.length), holders);
     }
   });
-  fc.assert(property, seeded(t.log));
+  await fc.assert(property, seeded(t.log));
 });
 
 test('has a different iteration whenever a member or parameter differs', (t) => {

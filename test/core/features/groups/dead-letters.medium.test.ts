@@ -146,7 +146,7 @@ test('a retry ends although its jobs fail again meanwhile', (t) => {
   const jobs = [...Array(600).keys()];
   const cluster = new FailingCluster(1).withDeadLetters(jobs);
   const got: unknown[] = [];
-  for (let cursor: string | null = ''; cursor !== null && got.length <= jobs.length; ) {
+  for (let cursor: string | null = ''; cursor !== null && got.length <= jobs.length;) {
     cursor = cluster.retry(cursor).next;
     got.push(...cluster.workOff({ fails: true }));
   }

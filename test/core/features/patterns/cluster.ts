@@ -55,7 +55,7 @@ export class PatternCluster extends KeyedCluster {
   /** Reads pages until one is empty. */
   readAll(pattern: string, after: string, node?: TestNode, limit?: number): PatternPage {
     const items: PatternItem[] = [];
-    for (let position = after; ; ) {
+    for (let position = after; ;) {
       const page = this.read(pattern, position, node, limit);
       if (page.items.length === 0) return { ...page, items };
       items.push(...page.items);

@@ -161,7 +161,7 @@ test('the state of a pattern has the value of each key of each matching channel'
   for (const n of numbers(30)) cluster.set(`large${n}`, '.'.repeat(50_000), { channel: 'order:5' });
   cluster.set('status', 'other', { channel: 'room' });
   const names: string[] = [];
-  for (let cursor: string | undefined = ''; cursor !== undefined; ) {
+  for (let cursor: string | undefined = ''; cursor !== undefined;) {
     const from: string = cursor;
     const page = cluster.call<PatternStatePage>((core, answer, now) =>
       core.readPatternState(matching('order:*'), from, answer, now),

@@ -1,6 +1,6 @@
 /** The index that finds the readers of many channels for a message. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Selection, SelectionIndex } from '../../../../lib/core/features/patterns/selection.js';
 
 const NAME = fc.string({ unit: fc.constantFrom('a', 'b', 'a', 'b', '*', '@'), minLength: 1, maxLength: 6 });
@@ -9,7 +9,7 @@ const CHOICE = fc.oneof(
   fc.array(NAME, { minLength: 1, maxLength: 3 }).map((names) => ({ names, isLiteral: true })),
 );
 
-test('it finds exactly the selections that include a channel, also after others were deleted', (t) => {
+test('it finds exactly the selections that include a channel, also after others were deleted', async (t) => {
   const check = fc.property(
     fc.array(fc.tuple(CHOICE, fc.boolean()), { size: 'medium' }),
     fc.array(fc.record({ name: NAME })),
@@ -28,7 +28,7 @@ test('it finds exactly the selections that include a channel, also after others 
       });
     },
   );
-  t.notThrows(() => fc.assert(check, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(check, { seed: 1, numRuns: 500 }));
 });
 
 for (const shape of ['order:N:*', 'order:*:N', '*:N', 'order:*:N:*']) {

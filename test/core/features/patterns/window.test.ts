@@ -1,6 +1,6 @@
 /** The memory of a pattern's window, and what its deletions hide. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesOfItem } from '../../../../lib/core/features/patterns/items.js';
 import { ItemWindow } from '../../../../lib/core/features/patterns/window.js';
 import { bytesOf } from '../../../../lib/wire/entry/entry-bytes.js';
@@ -38,7 +38,7 @@ const shown = ({ buffer, start, ...fields }: PatternItem) => ({
 const LENGTHS = [0, 200, 9_000, 17_000, 40_000, 'gap'] as const;
 const ROUNDS = fc.array(fc.array(fc.tuple(fc.constantFrom(...LENGTHS), fc.boolean())));
 
-test('a window keeps its items unchanged, and holds no more memory than it counts for them', (t) => {
+test('a window keeps its items unchanged, and holds no more memory than it counts for them', async (t) => {
   const check = fc.property(ROUNDS, (rounds) => {
     const window = new ItemWindow(0);
     const appended: PatternItem[] = [];
@@ -54,7 +54,7 @@ test('a window keeps its items unchanged, and holds no more memory than it count
     const heldBytes = [...heldBuffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
     return heldBytes <= kept.reduce((sum, item) => sum + bytesOfItem(item), 0);
   });
-  fc.assert(check, { seed: 1 });
+  await fc.assert(check, { seed: 1 });
 });
 
 test('a late clearing hides the messages before its own stamp, but not those before its later place', (t) => {

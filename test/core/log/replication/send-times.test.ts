@@ -1,6 +1,6 @@
 /** A turn finds every peer that has to be sent something, although it does not ask them all. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { Peer } from '../../../../lib/core/log/replication/peer.js';
 import { SendTimes } from '../../../../lib/core/log/replication/send-times.js';
@@ -30,7 +30,7 @@ function send(peer: Peer, now: number, n: number): void {
   peer.onSent({ number: now, bytes, backlogBytes: n % 3, sentAt: now, slackMs: 0, lastEntries: [], delegated: [] });
 }
 
-test('no peer is taken later than its time, or twice, whatever changes', (t) => {
+test('no peer is taken later than its time, or twice, whatever changes', async (t) => {
   const step = fc.tuple(fc.nat(2), fc.nat(CHANGES.length - 1), fc.nat(9));
   const property = fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
     const times = new SendTimes<Peer>();
@@ -49,5 +49,5 @@ test('no peer is taken later than its time, or twice, whatever changes', (t) => 
       return true;
     });
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 500 }));
 });

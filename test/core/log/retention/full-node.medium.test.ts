@@ -1,6 +1,6 @@
 /** What readers and operators see of a node whose memory for history is full. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { EvictedNames } from '../../../../lib/core/runtime/memory/evicted-names.js';
 import { formatPosition } from '../../../../lib/wire/position/position.js';
 import { TestCluster } from '../../cluster.js';
@@ -97,9 +97,9 @@ test('the space between entries stays below a quarter of the memory, however fas
   );
 });
 
-test('evicted names reach a node with any amount of memory, and are kept for one whole period', (t) => {
+test('evicted names reach a node with any amount of memory, and are kept for one whole period', async (t) => {
   const bytes = fc.integer({ min: 1, max: 100_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), bytes, bytes, (names, senderBytes, receiverBytes) => {
       const [sender, receiver] = [new EvictedNames(senderBytes, 16), new EvictedNames(receiverBytes, 16)];
       for (const name of names) sender.add(3, name);

@@ -1,6 +1,6 @@
 /** The searches in a channel find what a scan of all its entries would. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CHANNELS_DEFAULTS } from '../../../../lib/core/log/options.js';
 import { ChannelStore } from '../../../../lib/core/log/storage/store.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
@@ -46,8 +46,8 @@ function channelOf(writers: readonly (readonly [log: number, step: number])[], r
 
 const writer = fc.tuple(fc.nat(2), fc.integer({ min: 1, max: 3 }));
 
-test('entries are found by their numbers, however logs overlap', (t) => {
-  fc.assert(
+test('entries are found by their numbers, however logs overlap', async (t) => {
+  await fc.assert(
     fc.property(fc.array(writer, { minLength: 1, maxLength: 40, size: 'max' }), fc.nat(10), (writers, removed) => {
       const { entries, channel, logs, all } = channelOf(writers, removed);
       for (const log of logs) {
@@ -76,8 +76,8 @@ test('the number of an entry of another channel finds nothing', (t) => {
   t.is(entries.addressOf(store.channel('d')!, log!, 2), store.channel('d')!.at(0));
 });
 
-test('a long channel finds each message by its user and id, and by its publisher and number', (t) => {
-  const [writers] = fc.sample(fc.array(writer, { minLength: 3_000, maxLength: 3_000 }), { seed: 1, numRuns: 1 });
+test('a long channel finds each message by its user and id, and by its publisher and number', async (t) => {
+  const [writers] = await fc.sample(fc.array(writer, { minLength: 3_000, maxLength: 3_000 }), { seed: 1, numRuns: 1 });
   const { entries, channel, all } = channelOf(writers!, 1_000);
   t.not(channel.ids, null);
   const isFound = ({ address, ...names }: (typeof all)[number]): boolean =>

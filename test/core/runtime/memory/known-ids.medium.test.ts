@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hashOfEntryId, hashOfId, KnownIds, RecentIds } from '../../../../lib/core/runtime/memory/known-ids.js';
 import { newEntry } from '../../../../lib/wire/entry/entry-bytes.js';
 import { EntryReader } from '../../../../lib/wire/entry/entry-reader.js';
@@ -27,10 +27,10 @@ test('an id that several entries share is known until the last of them has gone'
   t.deepEqual(known, [true, true, false]);
 });
 
-test('knows exactly the ids that were added, even removed ones and ones that collide', (t) => {
+test('knows exactly the ids that were added, even removed ones and ones that collide', async (t) => {
   // multiples of 64 collide in a small hash table
   const hash = fc.integer({ min: 1, max: 400 }).map((n) => n * 64);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(hash, fc.boolean()), { maxLength: 2_000 }), (steps) => {
       const ids = new KnownIds();
       const held = new Set<number>();

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { offsetOf, Segments } from '../../../../lib/core/runtime/memory/segments.js';
 import { newEntry, placeEntry, roomFor } from '../../../../lib/wire/entry/entry-bytes.js';
 import { EntryReader } from '../../../../lib/wire/entry/entry-reader.js';
@@ -19,7 +19,7 @@ function dataAt(segments: Segments, address: number): unknown {
   return new EntryReader().read(segments.segmentOf(address)!.buffer, offsetOf(address)).data;
 }
 
-test('entries are found at their addresses, whatever was added, removed and moved before', (t) => {
+test('entries are found at their addresses, whatever was added, removed and moved before', async (t) => {
   const steps = fc.array(
     fc.record({ bytes: fc.integer({ min: 0, max: 60_000 }), random: fc.double({ min: 0, max: 1, noNaN: true }) }),
     {
@@ -27,7 +27,7 @@ test('entries are found at their addresses, whatever was added, removed and move
       maxLength: 200,
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const segments = new Segments();
       const held = new Map<number, string>();

@@ -1,6 +1,6 @@
 /** Sends the same odd names and data through every way into a cluster. Each is refused there, or other nodes deliver it unchanged. */
 import test, { type ExecutionContext } from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HalodError } from '../../../../lib/base/errors.js';
 import { connect, publisher } from '../../../../lib/client/index.js';
 import { createNode } from '../../../../lib/index.js';

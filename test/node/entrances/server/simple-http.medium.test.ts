@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readSimpleHead, upgradeRequestOf } from '../../../../lib/node/entrances/server/simple-http.js';
 
 const PUBLISH = ['POST /v1/publish HTTP/1.1', 'Host: a', 'Content-Length: 2'];

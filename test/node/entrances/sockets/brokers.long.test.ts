@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { Client as StompClient, type StompConfig } from '@stomp/stompjs';
 import test, { type ExecutionContext } from 'ava';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
-import { WebSocket } from 'ws';
 import { startProcess } from '../../../../lib/cli/start/processes.js';
 import { ROOT } from '../../../architecture/sources.js';
 import { launch, newPage, openPage } from '../../../console/chromium.js';
@@ -56,8 +55,6 @@ async function subscribeByMqtt(t: ExecutionContext, topic: string, url: string, 
 }
 
 testWithRabbitMq('stompjs sends text and binary frames through one node, and gets them through another', async (t) => {
-  // Node 20 has no WebSocket of its own
-  Object.assign(globalThis, { WebSocket });
   const [sender, reader] = await Promise.all(
     (await startNodes(t)).map(({ url }) =>
       subscribeByStomp(t, '/topic/plain', { brokerURL: `${url.replace('http', 'ws')}/v1/socket/stomp` }),

@@ -1,7 +1,7 @@
 /** The frames of a plain socket, split and then read by the parser of ws. */
 import type { Writable } from 'node:stream';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as ws from 'ws';
 import { FrameSplitter } from '../../../../lib/node/entrances/sockets/frame-splitter.js';
 import { numbered } from './services.js';
@@ -23,7 +23,7 @@ async function parse(stream: Buffer, sizes: readonly number[] = [stream.length])
     .on('ping', () => got.pings++)
     .on('error', (error: NodeJS.ErrnoException) => (got.error = error.code!));
   const splitter = new FrameSplitter();
-  for (let at = 0, i = 0; at < stream.length; ) {
+  for (let at = 0, i = 0; at < stream.length;) {
     const end = at + sizes[i++ % sizes.length]!;
     receiver.write(splitter.split(stream.subarray(at, end)));
     at = end;

@@ -1,6 +1,6 @@
 /** A socket of halod's client survives breaks of its connection, at whichever node the client arrives next. */
 import test, { type ExecutionContext } from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { WebSocket } from 'ws';
 import {
   decodePacket,
@@ -57,9 +57,9 @@ for (const way of ['websocket', 'poll'] as const) {
   });
 }
 
-test('two ends deliver each byte once and in order, whichever packets are lost or come again', (t) => {
+test('two ends deliver each byte once and in order, whichever packets are lost or come again', async (t) => {
   const step = fc.oneof(fc.integer({ min: 1, max: 40 }), fc.constantFrom('deliver', 'acknowledge', 'break', 'repeat'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const [sender, receiver] = [new StreamEnd(), new StreamEnd()];
       const [written, read]: [number[], number[]] = [[], []];

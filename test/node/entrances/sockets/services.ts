@@ -61,7 +61,7 @@ export async function startBalancer(t: ExecutionContext, targets: FaultyBalancer
     const pass = (from: Socket, to: Socket): void => {
       sockets.add(from.on('error', () => undefined));
       from.on('close', () => sockets.delete(from) && !silent.has(from) && to.destroySoon());
-      from.on('data', (data) => {
+      from.on('data', (data: Buffer) => {
         if (silent.has(from) || left < 0 || (balancer.swallowsUpgrades && /^upgrade:/im.test(String(data)))) return;
         to.write(data.subarray(0, left));
         left -= data.length;

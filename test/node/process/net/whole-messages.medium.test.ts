@@ -2,7 +2,7 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { WebSocket } from 'ws';
 import { binaryHead } from '../../../../lib/node/process/net/frame-head.js';
 import { readWholeMessages } from '../../../../lib/node/process/net/ws-internals.js';

@@ -1,6 +1,6 @@
 /** The JSON of a worker's batch, which is written from the bytes of its entries. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { batchJson } from '../../../../lib/node/services/groups/batch-json.js';
 import { entryJson } from '../../../../lib/wire/client/codec-json.js';
 import { ANONYMOUS, type NewMessage } from '../../../../lib/wire/entry/entry.js';
@@ -43,7 +43,7 @@ const ENTRY = fc
     start: 0,
   }));
 
-test('a worker gets each message in the same text as any other reader', (t) => {
+test('a worker gets each message in the same text as any other reader', async (t) => {
   const reader = new EntryReader();
   let ordinary = 0;
   const check = fc.property(fc.array(ENTRY), (entries) => {
@@ -53,7 +53,7 @@ test('a worker gets each message in the same text as any other reader', (t) => {
     });
     t.is(String(batchJson(entries, { receipt: 'r' })), `{"messages":[${texts.join()}],"receipt":"r"}`);
   });
-  fc.assert(check, { seed: 1, numRuns: 300 });
+  await fc.assert(check, { seed: 1, numRuns: 300 });
   t.true(ordinary > 100);
 });
 

@@ -119,7 +119,7 @@ export const overHttp: WorkerKind = (t, urls, { concurrency, lease = 8, timeout 
     await call('ack', { receipt, failed: abort.signal.aborted ? [0] : [] });
   };
   const loop = async (): Promise<unknown> => {
-    for (let id = randomUUID(); ; ) {
+    for (let id = randomUUID(); ;) {
       const { error, messages, attempts, receipt } = await call('next', { id, limit: 1, wait: 1, lease, ...JOBS });
       if (error && error.code !== 'not-found') return said.push(error.code);
       if (!messages?.length) continue;

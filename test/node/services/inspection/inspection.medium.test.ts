@@ -93,7 +93,7 @@ test('pages by name have each channel and each user once', async (t) => {
   const names = Array.from({ length: 12 }, (_, i) => `n${i}`).sort();
   for (const [i, name] of names.entries()) await read(t, nodes[i % 2]!, `user=${name}`, name);
   const [channels, users]: [string[], string[]] = [[], []];
-  for (let after: string | null = ''; after !== null; ) {
+  for (let after: string | null = ''; after !== null;) {
     const options: { limit: number; after: string } = { limit: 4, after };
     const [ofChannels, ofUsers] = await Promise.all([nodes[0]!.channels(options), nodes[1]!.users(options)]);
     channels.push(...ofChannels.channels.map(({ channel }) => channel));

@@ -1,6 +1,6 @@
 /** What offsets and epochs say when a channel has had several owners, and so has messages in several logs. */
 import test, { type ExecutionContext } from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HalodError } from '../../../../../lib/base/errors.js';
 import {
   epochOf,
@@ -26,7 +26,7 @@ const positions = fc
   })
   .map((entries): Position => new Map(entries as [LogId, number][]));
 
-test('an offset and an epoch give back the exact position, or none', (t) => {
+test('an offset and an epoch give back the exact position, or none', async (t) => {
   const check = fc.property(positions, (position) => {
     const [[first, s], ...others] = [...position] as [[LogId, number], ...[LogId, number][]];
     const { offset, epoch } = streamPositionOf(formatPosition(position));
@@ -43,7 +43,7 @@ test('an offset and an epoch give back the exact position, or none', (t) => {
     const earlier = new Map([[first, s - 1]]);
     t.deepEqual(positionAt(offsetOf(earlier), epochOf(position, [first])), earlier);
   });
-  fc.assert(check, SEEDED);
+  await fc.assert(check, SEEDED);
 });
 
 /** A cluster whose last node owns the channel `prefix` + a number, and which the client does not use. */

@@ -4,8 +4,7 @@ import { explainedErrorOf } from '../errors.js';
 
 /** `result` is JSON. */
 export type ApiReply =
-  | { readonly result: string }
-  | { readonly error: { readonly code: number; readonly message: string } };
+  { readonly result: string } | { readonly error: { readonly code: number; readonly message: string } };
 
 export function failure(error: Pick<ErrorBody, 'code' | 'message'>): ApiReply {
   const { code, message } = explainedErrorOf(error);

@@ -1,6 +1,6 @@
 module halod.test/centrifugo
 
-go 1.25.0
+go 1.27
 
 require (
 	github.com/centrifugal/centrifuge-go v0.12.1
