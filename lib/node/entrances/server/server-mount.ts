@@ -149,8 +149,8 @@ export class ServerMount {
     unsubscribe(ACCEPTED, this.#onAccepted);
     if (!this.#keepsPath) this.releaseIfClosed();
     this.#abortListen?.();
-    // give the last bytes time to arrive
-    setTimeout(() => this.destroySockets(), 100).unref();
+    // Give the last bytes time to arrive. The timer keeps the process alive, because the app's server waits for these sockets.
+    if (this.#busy.size > 0) setTimeout(() => this.destroySockets(), 100);
   }
 
   destroySockets(): void {

@@ -32,9 +32,8 @@ function answerSlowly(response: ServerResponse): void {
   }, 100);
 }
 
-/** During each call, nothing of the app keeps the process alive. */
+/** Until the server has closed, and during each call, nothing of the app keeps the process alive. */
 async function sayFarewell(): Promise<void> {
-  clearInterval(timer);
   for (const pauseMs of [0, 200, 3_000]) {
     await pause(pauseMs);
     await node.publish('farewells', 'bye');
@@ -53,7 +52,10 @@ const HANDLERS: Readonly<Record<string, () => unknown>> = {
   'cleans up after the node': () => node.close().then(() => setTimeout(() => process.exit(7), 100)),
   'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
   'publishes and exits': () => node.publish('farewells', 'bye').then(() => process.exit(7)),
-  'publishes long after the server has closed': () => server.close(sayFarewell),
+  'publishes long after the server has closed': () => {
+ clearInterval(timer);
+ server.close(sayFarewell);
+},
   'ends open requests': () => server.close(() => process.exit(7)).closeAllConnections(),
   'only stops its timer': () => clearInterval(timer),
 };
