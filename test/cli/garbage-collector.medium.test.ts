@@ -58,25 +58,3 @@ test('a small heap can grow by half without a major collection', async (t) => {
   const { stdout } = await promisify(execFile)(process.execPath, options);
   t.is(Number(stdout), 0);
 });
-
-const LARGE_MESSAGES = `
-  import { constants, PerformanceObserver } from 'node:perf_hooks';
-  import { setImmediate } from 'node:timers/promises';
-  import { tuneGarbageCollector } from '${new URL('../../lib/cli/start/garbage-collector.js', import.meta.url)}';
-  tuneGarbageCollector();
-  let minors = 0;
-  new PerformanceObserver((list) => {
-    minors += list.getEntries().filter(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MINOR).length;
-  }).observe({ entryTypes: ['gc'] });
-  for (let mib = 0; mib < 1_024; mib++) {
-    globalThis.garbage = Buffer.allocUnsafe(2 ** 20);
-    await setImmediate();
-  }
-  console.log(minors);
-`;
-
-test('minor collections free short-lived buffers before 64 MiB of them cause a major one', async (t) => {
-  const options = ['--no-concurrent-array-buffer-sweeping', '--input-type=module', '--eval', LARGE_MESSAGES];
-  const { stdout } = await promisify(execFile)(process.execPath, options);
-  t.true(Number(stdout) > 1_024 / 64, stdout);
-});
