@@ -56,7 +56,7 @@ def call(method, url, body=None, key=None):
 
 def token_of(user, **claims):
     times = {"iat": int(time.time()), "exp": int(time.time()) + 3600}
-    return jwt.encode({"sub": user, "channels": ["*"], **times, **claims}, SECRET)
+    return jwt.encode({"sub": user, "channels": ["*"], **times, **claims}, jwt.Key.load(SECRET, "HS256"))
 
 
 def add_jobs(url, count, **settings):
