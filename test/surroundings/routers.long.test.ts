@@ -34,7 +34,9 @@ ava.after.always(() => browser?.close());
 
 async function openWith(t: ExecutionContext, url: string, contents: string): Promise<Page> {
   const [stdin, nodePaths] = [{ contents, resolveDir: ROOT }, [join(FOLDER, 'node_modules')]];
-  const { outputFiles } = await build({ stdin, nodePaths, bundle: true, write: false });
+  // Vue's plugins for bundlers define these, and the router needs them
+  const define = { __VUE_OPTIONS_API__: 'true', __VUE_PROD_DEVTOOLS__: 'false' };
+  const { outputFiles } = await build({ stdin, nodePaths, define, bundle: true, write: false });
   browser ??= await launch();
   const page = await newPage(browser);
   t.teardown(() => page.close());
