@@ -9,7 +9,13 @@ import { TOOLS, testWithTools } from './tools.js';
 
 const MANAGERS = {
   npm: ['npm', '--no-audit', '--no-fund'],
-  pnpm: [join(TOOLS, '.bin/pnpm'), '--strict-peer-dependencies', '--store-dir=store', '--config.update-notifier=false'],
+  pnpm: [
+    join(TOOLS, '.bin/pnpm'),
+    '--allow-build=msgpackr-extract',
+    '--strict-peer-dependencies',
+    '--store-dir=store',
+    '--config.update-notifier=false',
+  ],
   Yarn: [join(TOOLS, '.bin/yarn'), '--non-interactive', '--cache-folder=cache'],
 } as const;
 

@@ -53,9 +53,9 @@ const HANDLERS: Readonly<Record<string, () => unknown>> = {
   'raises the signal again': () => process.kill(process.pid, 'SIGTERM'),
   'publishes and exits': () => node.publish('farewells', 'bye').then(() => process.exit(7)),
   'publishes long after the server has closed': () => {
- clearInterval(timer);
- server.close(sayFarewell);
-},
+    clearInterval(timer);
+    server.close(sayFarewell);
+  },
   'ends open requests': () => server.close(() => process.exit(7)).closeAllConnections(),
   'only stops its timer': () => clearInterval(timer),
 };

@@ -5,7 +5,7 @@ import sys
 import cent
 
 url, key = sys.argv[1:]
-api = cent.Client(url, key)
+api = cent.Client(url, api_key=key)
 first = api.publish(cent.PublishRequest(channel="room", data=1, idempotency_key="a"))
 again = api.publish(cent.PublishRequest(channel="room", data=1, idempotency_key="a"))
 sent = api.broadcast(cent.BroadcastRequest(channels=["room", "other"], data=2))
