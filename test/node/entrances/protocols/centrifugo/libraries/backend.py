@@ -26,7 +26,7 @@ found = {
 api.history_remove(channel="room")
 found["removed"] = not api.history(channel="room", limit=10).publications
 try:
-    api.publish(channel="", data=1)
+    api.publish(channel="x" * 1000, data=1)
 except cent.ApiError as error:
     found["error"] = error.code
 api.unsubscribe(user="bob", channel="room")
