@@ -6,7 +6,6 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 
 const PACKAGE = 'examples/python/halod';
-const FUTURE = 'from __future__ import annotations\n';
 const OWN_IMPORT = /^from \.(\w+) import (?:\([^)]*\)|.*)\n/gm;
 
 export async function writePythonFile(): Promise<void> {
@@ -17,9 +16,9 @@ export async function writePythonFile(): Promise<void> {
     if (modules.has(name)) return;
     const source = (await readFile(`${PACKAGE}/${name}.py`, 'utf8')).replaceAll('\r\n', '\n');
     for (const [, imported] of source.matchAll(OWN_IMPORT)) await add(imported!);
-    modules.set(name, source.replace(FUTURE, '').replace(OWN_IMPORT, ''));
+    modules.set(name, source.replace(OWN_IMPORT, ''));
   }
   await add('__init__');
   const title = '"""The Python client of halod in one file, generated from its package."""\n';
-  await writeFile(`${PACKAGE}.py`, [title, FUTURE, ...modules.values()].join('\n'));
+  await writeFile(`${PACKAGE}.py`, [title, ...modules.values()].join('\n'));
 }

@@ -1,7 +1,5 @@
 """Checks of what the app passes."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """The messages of one lease."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import time

@@ -1,7 +1,5 @@
 """The runtime of `Halod`: blocking calls and threads."""
 
-from __future__ import annotations
-
 import atexit
 import contextvars
 import functools

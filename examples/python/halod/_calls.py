@@ -1,7 +1,5 @@
 """The calls that have one answer, with their retries."""
 
-from __future__ import annotations
-
 import time
 import uuid
 from collections.abc import Awaitable, Callable

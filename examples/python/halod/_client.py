@@ -1,7 +1,5 @@
 """The synchronous client."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Generator, Iterator

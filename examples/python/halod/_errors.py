@@ -1,7 +1,5 @@
 """The client's error, and how other failures become one."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """The runtime of `AsyncHalod`: tasks of asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import math

@@ -1,7 +1,5 @@
 """A worker's requests, with their retries."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """How a worker calls the app's functions."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import os

@@ -1,7 +1,5 @@
 """The context variables of jobs that run side by side."""
 
-from __future__ import annotations
-
 import contextvars
 import dataclasses
 import decimal

@@ -1,7 +1,5 @@
 """A subscription whose reads may be cancelled."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import Future
 from typing import Any

@@ -1,7 +1,5 @@
 """Proxies and certificates, which are those that `urlopen` would use."""
 
-from __future__ import annotations
-
 import functools
 import os
 import ssl

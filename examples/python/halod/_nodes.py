@@ -1,7 +1,5 @@
 """The nodes' addresses, and one request to one of them."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

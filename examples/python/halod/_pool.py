@@ -1,7 +1,5 @@
 """Connections of httpx, for both clients."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

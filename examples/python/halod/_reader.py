@@ -1,7 +1,5 @@
 """Positions, gaps and duplicates of a subscription."""
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Iterable
 from typing import Any, NamedTuple, cast

@@ -1,7 +1,5 @@
 """A worker's child process."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

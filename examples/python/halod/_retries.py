@@ -1,7 +1,5 @@
 """How long to wait before a retry, and how it is logged."""
 
-from __future__ import annotations
-
 import logging
 import random
 import time

@@ -4,8 +4,6 @@ The rules are written once, as coroutines that wait only through a `Runtime`. Th
 event loop. That of `Halod` blocks instead, so a coroutine runs to its end in one step, without an event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Coroutine

@@ -1,7 +1,5 @@
 """One connection of a subscription, and when it counts as lost."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A subscription, which connects again until the app ends it or a node refuses it."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

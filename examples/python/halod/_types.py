@@ -1,7 +1,5 @@
 """What calls return, and what handlers receive."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any, Literal, TypedDict

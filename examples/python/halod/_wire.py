@@ -1,7 +1,5 @@
 """JSON and server-sent events."""
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The worker of both clients. It runs in threads, so that a blocked event loop loses no lease."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import functools

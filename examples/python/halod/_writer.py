@@ -1,7 +1,5 @@
 """Writes a stream: its chunks, its heartbeats and its end."""
 
-from __future__ import annotations
-
 import json
 import math
 import os
