@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import type { MessageCounts } from '../../bench/counts/main.js';
 
-/** From `npm run bench -- counts` on Node 20. Raise a figure only if the work is needed, and say why in the commit. */
+/** From `npm run bench -- counts`. Raise a figure only if the work is needed, and say why in the commit. */
 const RECORDED: Record<string, MessageCounts> = {
   'with a number, at its owner': { calls: 1_190, bytes: 12_233 },
   'as JSON, at any node': { calls: 1_786, bytes: 21_222 },

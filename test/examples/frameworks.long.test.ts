@@ -7,10 +7,9 @@ import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
 import { freePort } from '../../bench/harness/servers.js';
 import { launch, newPage } from '../console/chromium.js';
-import { testsThatNeed } from '../needs.js';
+import { testWithChromium } from '../needs.js';
 import { balance } from '../node/balancer.js';
 import { call, post, within } from '../node/running.js';
-import { CHROMIUM } from '../programs.js';
 import { type AppCommand, FrameworkApp } from './framework-app.js';
 import {
   AS_ALICE,
@@ -93,21 +92,22 @@ const FRAMEWORKS: Record<string, Framework> = {
   },
 };
 
-const frameworkTest = testsThatNeed(CHROMIUM, 'install Chromium');
-
 for (const [name, framework] of Object.entries(FRAMEWORKS)) {
-  frameworkTest(`${name}: an edited hook takes effect, and a page outlives both instances of the build`, async (t) => {
-    t.timeout(1_200_000);
-    const app = await FrameworkApp.install(t, join('examples/frameworks', framework.example));
-    for (const [file, text] of Object.entries(framework.files ?? {})) await writeFile(join(app.folder, file), text);
-    const browser = await launch();
-    t.teardown(() => browser.close());
-    await develop(t, app, framework, browser);
-    for (const line of framework.build) await app.run(line, { HALOD_DATA: join(app.folder, 'data') });
-    t.false(existsSync(join(app.folder, 'data')), 'the build has started no node');
-    await deploy(t, app, framework, browser);
-    app.checkQuiet();
-  });
+  testWithChromium(
+    `${name}: an edited hook takes effect, and a page outlives both instances of the build`,
+    async (t) => {
+      t.timeout(1_200_000);
+      const app = await FrameworkApp.install(t, join('examples/frameworks', framework.example));
+      for (const [file, text] of Object.entries(framework.files ?? {})) await writeFile(join(app.folder, file), text);
+      const browser = await launch();
+      t.teardown(() => browser.close());
+      await develop(t, app, framework, browser);
+      for (const line of framework.build) await app.run(line, { HALOD_DATA: join(app.folder, 'data') });
+      t.false(existsSync(join(app.folder, 'data')), 'the build has started no node');
+      await deploy(t, app, framework, browser);
+      app.checkQuiet();
+    },
+  );
 }
 
 async function develop(t: ExecutionContext, app: FrameworkApp, framework: Framework, browser: Browser): Promise<void> {

@@ -135,8 +135,7 @@ for (const server of Object.values(servers)) {
 }
 /** Opened before the node exists. */
 const olderConnections = new Map<Server, Socket>();
-for (const server of Object.values(http1Servers))
-  if (!(server instanceof TlsServer)) olderConnections.set(server, (await open(server))[0]);
+for (const server of Object.values(http1Servers)) olderConnections.set(server, (await open(server))[0]);
 
 const earlyTracer = tracerStart === 'before' ? startTracer() : null;
 const nodes = await startNodes(Object.values(http1Servers));
