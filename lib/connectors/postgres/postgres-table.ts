@@ -83,7 +83,8 @@ from (
 
 const IN_THIS_DATABASE = 'database = (select oid from pg_database where datname = current_database())';
 const ID_MAX = String(2n ** 63n - 1n);
-const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")| /g;
+/** The closing quote is optional, because the query may have cut the text within a string. */
+const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*"?)| /g;
 /** Stored positions have digests, so this must never change. */
 const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
 const NO_FIELDS = {};
