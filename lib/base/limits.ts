@@ -25,7 +25,7 @@ export const LIMITS = {
   batchMessagesMax: 1_000,
   /** The data of an entry between nodes and on disk: the largest message in a dead letter. A whole entry must be below 1 MiB. */
   entryDataBytesMax: 1_016 * KiB,
-  /** The entry in which a source stores its position, and the messages that it is about to publish. */
+  /** The entry in which a source stores its position and a batch. A large message or dead letters may exceed this. */
   checkpointBytesMax: 128 * KiB,
   tokenBytesMax: 4 * KiB,
   /** The query of a URL. */

@@ -80,6 +80,7 @@ testWithServers('a key that is not UTF-8 names no channel', async (t) => {
   await queue().producer.send({ messages: ['Müller', 'Möller', '0'].map(record) });
   await reading.upTo(1);
   t.regex((await reading.statusWhen(({ skipped }) => skipped === 2)).error!, /key has bytes that are not UTF-8/);
+  t.like(await reading.deadLetters('latin', 2), [{ fields: { key: { base64: 'TfxsbGVy' } } }]);
 });
 
 testWithServers(

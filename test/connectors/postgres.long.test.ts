@@ -99,6 +99,11 @@ testWithServers('columns name the channel, and rows that cannot be messages are 
   );
   t.deepEqual(await reading.upTo(1), [1]);
   t.like(await reading.statusWhen(({ skipped }) => skipped === 3), { state: 'running' });
+  t.like(await reading.deadLetters('mail', 3), [
+    { reason: 'it has no field user', fields: { user: null }, text: '1', truncated: false },
+    { reason: 'its data is not JSON', fields: { user: '0' }, text: 'no JSON', truncated: false },
+    { truncated: true },
+  ]);
 });
 
 testWithServers(
@@ -220,6 +225,7 @@ testWithServers('a row that the server cannot send as UTF-8 costs only itself', 
   t.deepEqual(await reading.upTo(3), [1, 2, 3]);
   await reading.statusWhen(({ skipped }) => skipped === 2);
   t.regex(reading.log, /skipped the entry odd:2-.*invalid byte sequence/);
+  t.like(await reading.deadLetters('odd', 2), [{ text: '', truncated: true }]);
 });
 
 testWithServers('the sequence need not be owned, and the spaces of jsonb do not count as size', async (t) => {

@@ -81,6 +81,15 @@ export class Reading {
     return this.received.map((order) => order?.n);
   }
 
+  /** Resolves with the dead letters of the source, once it has this many. */
+  deadLetters(source: string, count: number): Promise<Record<string, unknown>[]> {
+    return until('the dead letters', PATIENCE_MS, async () => {
+      const answer = await fetch(`${this.url}/v1/history/%23failed:source:${source}`);
+      const { messages } = (await answer.json()) as { messages: { data: Record<string, unknown> }[] };
+      return messages.length >= count ? messages.map(({ data }) => data) : undefined;
+    });
+  }
+
   statusWhen(isWanted: (status: SourceStatus) => boolean): Promise<SourceStatus> {
     let all: SourceStatus[] = [];
     const find = async (): Promise<SourceStatus | undefined> => {
@@ -134,6 +143,21 @@ export function testAsEverySource(queue: () => TestedQueue): void {
     await queue().write('sized', [{ to: 0, n: 1, text: 'x'.repeat(500_000) }]);
     await queue().write('sized', [{ to: 0, n: 2, text: 'x'.repeat(499_000) }]);
     t.deepEqual(await reading.upTo(2), [2]);
+  });
+
+  testWithServers('an entry that is too large becomes one dead letter with its beginning, across a kill', async (t) => {
+    const reading = await Reading.start(t, await queue().create('letters'));
+    const tooLarge = (n: number): Order => ({ to: 0, n, text: 'a b, '.repeat(40_000) });
+    await queue().write('letters', [tooLarge(1), ...orders(2)]);
+    await reading.upTo(2);
+    await reading.whileStopped(() => queue().write('letters', [tooLarge(3), ...orders(4)]));
+    t.deepEqual(await reading.upTo(4), [2, 4]);
+    const letters = await reading.deadLetters('letters', 2);
+    t.is(letters.length, 2);
+    for (const [i, letter] of letters.entries()) {
+      t.like(letter, { reason: 'data is larger than 65536 bytes', truncated: true });
+      t.regex(letter['text'] as string, new RegExp(`"n":${2 * i + 1},.*"text":"(a b, ){13000}`));
+    }
   });
 
   testsThatNeed(ARE_INSTALLED && isInCheckout(RC_2), `${HOW_TO_INSTALL}, in a full clone`)(

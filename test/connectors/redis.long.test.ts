@@ -24,7 +24,7 @@ testWithServers('the field `data` becomes the message, and without it all fields
   t.like(await reading.statusWhen(({ lag }) => lag === 0), { skipped: 1, losses: 0 });
 });
 
-testWithServers('an entry with bytes that are not UTF-8 is skipped and reported', async (t) => {
+testWithServers('an entry with bytes that are not UTF-8 becomes a dead letter in base64', async (t) => {
   const reading = await Reading.start(t, await queue().create('bytes'));
   await queue().send('EVAL', String.raw`redis.call('XADD', 'bytes', '*', 'to', '0', 'item', '\255')`, '0');
   await queue().write('bytes', orders(1));
@@ -32,6 +32,7 @@ testWithServers('an entry with bytes that are not UTF-8 is skipped and reported'
   const { skipped, error } = await reading.statusWhen(({ lag }) => lag === 0);
   t.is(skipped, 1);
   t.regex(error!, /not UTF-8/);
+  t.like(await reading.deadLetters('bytes', 1), [{ base64: '/w==', fields: { to: '0' } }]);
 });
 
 testWithServers('a stream that does not exist is reported, and read once it does', async (t) => {

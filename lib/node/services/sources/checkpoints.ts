@@ -27,7 +27,7 @@ export interface SourceProgress {
   readonly notice: string | null;
 }
 
-/** Every entry up to `position` is published, or is among `messages`. */
+/** Every entry up to `position` is published, or is among `messages`, either as itself or as its dead letter. */
 export interface Checkpoint extends SourceProgress {
   readonly publisher: string;
   readonly messages: readonly NumberedMessage[];
@@ -39,7 +39,11 @@ type StoredMessage = readonly [channel: string, id: string, seq: number, json: s
 /** Enough for the position in a PostgreSQL outbox, which may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
-export const MESSAGES_BYTES_MAX = LIMITS.checkpointBytesMax - POSITION_BYTES_MAX - 4 * 1024;
+const PROGRESS_BYTES_MAX = POSITION_BYTES_MAX + 4 * 1024;
+/** The messages of one batch, unless there is only one. */
+export const MESSAGES_BYTES_MAX = LIMITS.checkpointBytesMax - PROGRESS_BYTES_MAX;
+/** The messages that one entry can hold. A batch grows when dead letters replace its refused messages. */
+export const INLINE_BYTES_MAX = LIMITS.entryDataBytesMax - PROGRESS_BYTES_MAX;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
 const KEY_REMOVAL = 'null';
 
@@ -97,12 +101,12 @@ export class Checkpoints {
     return { ...stored, messages };
   }
 
-  /** The messages must fit into `MESSAGES_BYTES_MAX`, unless there is only one. */
+  /** The messages must fit into `INLINE_BYTES_MAX`, unless there is only one. */
   async save(checkpoint: Checkpoint): Promise<void> {
     const { messages, position } = checkpoint;
     if (Buffer.byteLength(JSON.stringify(position) ?? '') > POSITION_BYTES_MAX)
       throw new Error(`the position is larger than ${POSITION_BYTES_MAX} bytes`);
-    const isLarge = messages.length === 1 && storedBytesOf(messages[0]!) > MESSAGES_BYTES_MAX;
+    const isLarge = messages.length === 1 && storedBytesOf(messages[0]!) > INLINE_BYTES_MAX;
     if (isLarge) {
       // the previous checkpoint must not refer to the large data that is about to be overwritten
       if (this.#last?.messages.length === 1) await this.save({ ...this.#last, messages: [] });

@@ -4,12 +4,17 @@ import { LIMITS } from '../../../base/limits.js';
 import type { SourceEntry } from '../../../config/source.js';
 import { fillTemplate, readJson, type Template } from '../../../config/source-fields.js';
 import { isOfSource } from '../../../core/delivery/grants.js';
+import { DEAD_LETTER_PREFIX } from '../../../wire/client/groups.js';
 import { checkChannel, checkId } from '../../../wire/names.js';
 
 export interface SourceMessage {
   readonly channel: string;
   readonly id: string;
   readonly json: string;
+}
+
+export function deadLetterChannelOfSource(name: string): string {
+  return `${DEAD_LETTER_PREFIX}source:${name}`;
 }
 
 /** The JSON is passed on as text, so that long numbers keep their digits. @throws Error that says why there is no message */
@@ -22,7 +27,8 @@ export function messageOf(
   const json = readJson(entry.json, messageSize);
   const channel = fillTemplate(template, entry, json);
   checkChannel(channel);
-  if (isOfSource(channel)) throw new Error(`the channel ${channel} is reserved`);
+  if (isOfSource(channel) || channel === deadLetterChannelOfSource(sourceName))
+    throw new Error(`the channel ${channel} is reserved`);
   if (entry.id === undefined) throw new Error('it has no id');
   const id = `${sourceName}:${entry.id}`;
   checkId(id);

@@ -20,9 +20,14 @@ const ORDER_TIMEOUT_MS = 30_000;
 const FIRST_RETRY_DELAY_MS = 20;
 const RETRY_DELAY_MAX_MS = 1_000;
 
+/** A message that cannot be published with its sequence number. */
+export interface Unpublished {
+  readonly message: SourceMessage;
+  /** Why the channel has refused it permanently. Undefined if it only needs a new number, because its owner cannot continue the sequence. */
+  readonly refusal: string | undefined;
+}
+
 interface PublisherListener {
-  /** The channel has refused this message permanently. */
-  onRefused(message: SourceMessage, why: string): void;
   /** Messages have been refused for a while, and are still retried. */
   onWaiting(why: string): void;
 }
@@ -58,10 +63,11 @@ export class NumberedPublisher {
     return { publisher: this.#name, messages: numbered };
   }
 
-  /** Retries until done or aborted. Returns the messages that need new numbers, because their owners cannot continue the sequence. */
-  async publish({ publisher, messages }: Checkpoint): Promise<SourceMessage[]> {
+  /** Retries until done or aborted. Returns the messages that are left, in the order of the checkpoint. */
+  async publish({ publisher, messages }: Checkpoint): Promise<Unpublished[]> {
     const firstTriedAt = this.#context.now();
     const toRenumber: SourceMessage[] = [];
+    const refusals = new Map<SourceMessage, string>();
     /** Channels in whose sequence a refused message has left a hole. */
     const withHole = new Set<string>();
     let unanswered = messages;
@@ -88,7 +94,7 @@ export class NumberedPublisher {
           } else {
             withHole.add(channel);
             // `deleted`: an earlier attempt has stored the message, and the app has deleted it since
-            if (code !== 'deleted') this.#listener.onRefused(message, result.message);
+            if (code !== 'deleted') refusals.set(message, result.message);
           }
         }
         listOf.get(channel)?.push(message);
@@ -97,7 +103,10 @@ export class NumberedPublisher {
       if (toRetry.length > 0) await delay(waitMs, undefined, { signal: this.#signal });
     }
     if (withHole.size > 0 || toRenumber.length > 0) this.#nameExpiresAt = null;
-    return toRenumber;
+    const left = new Set([...toRenumber, ...refusals.keys()]);
+    return messages
+      .filter((message) => left.has(message))
+      .map((message) => ({ message, refusal: refusals.get(message) }));
   }
 
   #send(publisher: string, messages: readonly NumberedMessage[], firstTriedAt: number): Promise<AppendResult[]> {

@@ -5,6 +5,7 @@ import { ceilingMs } from '../../../base/retry.js';
 import type { QueueBatch, Source, SourceEntry } from '../../../config/source.js';
 import { type Template, templateOf } from '../../../config/source-fields.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
+import type { DeadLetters } from './dead-letters.js';
 import { messageOf, type SourceMessage } from './message.js';
 
 /** What was read. `lost`: the source reports missing entries. `moved`: only the position has advanced. */
@@ -14,7 +15,7 @@ export type Item = {
   readonly bytes: number;
 } & (
   | { readonly type: 'message'; readonly message: SourceMessage }
-  | { readonly type: 'skipped'; readonly id: string; readonly why: string }
+  | { readonly type: 'skipped'; readonly id: string; readonly why: string; readonly letter: SourceMessage }
   | { readonly type: 'lost'; readonly text: string }
   | { readonly type: 'moved' }
 );
@@ -29,6 +30,7 @@ export class ReadAhead {
   readonly #source: Source;
   readonly #template: Template;
   readonly #messageSize: number;
+  readonly #deadLetters: DeadLetters;
   readonly #signal: AbortSignal;
   readonly #changes = new EventEmitter<{ added: []; taken: [] }>();
   readonly #items: Item[] = [];
@@ -40,7 +42,8 @@ export class ReadAhead {
   #failure: unknown = null;
   #caveat: string | undefined;
 
-  constructor(source: Source, messageSize: number, signal: AbortSignal) {
+  constructor(source: Source, messageSize: number, deadLetters: DeadLetters, signal: AbortSignal) {
+    this.#deadLetters = deadLetters;
     this.#messageSize = messageSize;
     this.#source = source;
     this.#template = templateOf(source.channel);
@@ -48,7 +51,8 @@ export class ReadAhead {
   }
 
   get lag(): number | null {
-    return this.#unread === null ? null : this.#unread + this.#items.filter(({ type }) => type === 'message').length;
+    if (this.#unread === null) return null;
+    return this.#unread + this.#items.filter(({ type }) => type === 'message' || type === 'skipped').length;
   }
 
   get hasAnswered(): boolean {
@@ -137,7 +141,9 @@ export class ReadAhead {
       return { type: 'message', message, after: entry, bytes: storedBytesOf(message) };
     } catch (error) {
       const id = `${this.#source.name}:${entry.id}`;
-      return { type: 'skipped', id, why: (error as Error).message, after: entry, bytes: NON_MESSAGE_ITEM_BYTES };
+      const why = (error as Error).message;
+      const letter = this.#deadLetters.ofEntry(entry, why);
+      return { type: 'skipped', id, why, letter, after: entry, bytes: storedBytesOf(letter) };
     }
   }
 

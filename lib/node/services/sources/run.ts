@@ -7,9 +7,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Source } from '../../../config/source.js';
 import type { PublishContext } from '../publish.js';
-import { type Checkpoint, Checkpoints, type SourceProgress } from './checkpoints.js';
+import { type Checkpoint, Checkpoints, INLINE_BYTES_MAX, type SourceProgress, storedBytesOf } from './checkpoints.js';
+import { DeadLetters } from './dead-letters.js';
 import type { SourceMessage } from './message.js';
-import { NumberedPublisher } from './numbered-publisher.js';
+import { NumberedPublisher, type Unpublished } from './numbered-publisher.js';
 import { type Item, ReadAhead } from './read-ahead.js';
 import type { SourceStatus } from './status.js';
 
@@ -34,6 +35,7 @@ export class SourceRun {
   readonly #listener: RunListener;
   readonly #stopped = new AbortController();
   readonly #checkpoints: Checkpoints;
+  readonly #deadLetters: DeadLetters;
   readonly #reader: ReadAhead;
   readonly #publisher: NumberedPublisher;
   #progress: SourceProgress = { skipped: 0, losses: 0, notice: null };
@@ -47,12 +49,13 @@ export class SourceRun {
     this.#name = source.name;
     this.#listener = listener;
     this.#checkpoints = new Checkpoints(context, source.name);
-    this.#reader = new ReadAhead(source, context.options.messageSize, signal);
-    const onRefused = ({ id }: SourceMessage, why: string): void => this.#onSkipped(id, why);
+    const { messageSize } = context.options;
+    this.#deadLetters = new DeadLetters(source, messageSize, (why) => listener.describe(why));
+    this.#reader = new ReadAhead(source, messageSize, this.#deadLetters, signal);
     const onWaiting = (why: string): void => {
       this.#waitingReason = why;
     };
-    this.#publisher = new NumberedPublisher(context, { onRefused, onWaiting }, signal);
+    this.#publisher = new NumberedPublisher(context, { onWaiting }, signal);
   }
 
   get status(): SourceStatus {
@@ -108,13 +111,15 @@ export class SourceRun {
     }
   }
 
-  /** Moves the position past the items, and returns their messages. */
+  /** Moves the position past the items, and returns their messages and dead letters. */
   #advance(items: readonly Item[]): SourceMessage[] {
     const messages: SourceMessage[] = [];
     for (const item of items) {
       if (item.type === 'message') messages.push(item.message);
-      else if (item.type === 'skipped') this.#onSkipped(item.id, item.why);
-      else if (item.type === 'lost') this.#report(item.text, 'losses');
+      else if (item.type === 'skipped') {
+        messages.push(item.letter);
+        this.#onSkipped(item.id, item.why);
+      } else if (item.type === 'lost') this.#onLost(item.text);
     }
     if (items.length > 0) this.#progress = { ...this.#progress, position: items.at(-1)!.after.position };
     return messages;
@@ -128,21 +133,52 @@ export class SourceRun {
     this.#stopped.signal.throwIfAborted();
     this.#inFlight = checkpoint.messages.length;
     await this.#checkpoints.save(checkpoint);
-    const toRenumber = await this.#publisher.publish(checkpoint);
+    const left = await this.#publisher.publish(checkpoint);
     this.#inFlight = 0;
     this.#waitingReason = null;
-    if (toRenumber.length > 0) await this.#publish(this.#checkpointOf(toRenumber));
+    if (left.length > 0) await this.#publish(this.#checkpointOf(this.#withDeadLetters(left)));
+  }
+
+  /**
+   * Replaces refused messages with their dead letters, and drops refused dead letters. If a checkpoint has no room for
+   * a letter, the message stays, and is replaced when it is refused again.
+   */
+  #withDeadLetters(left: readonly Unpublished[]): SourceMessage[] {
+    let bytes = left.reduce((sum, { message }) => sum + storedBytesOf(message), 0);
+    return left.flatMap(({ message, refusal }) => {
+      if (refusal === undefined) return message;
+      if (message.channel === this.#deadLetters.channel) {
+        this.#onLetterRefused(message.id, refusal);
+        return [];
+      }
+      const letter = this.#deadLetters.ofMessage(message, refusal);
+      const growth = storedBytesOf(letter) - storedBytesOf(message);
+      if (bytes + growth > INLINE_BYTES_MAX) return message;
+      bytes += growth;
+      this.#onSkipped(message.id, refusal);
+      return letter;
+    });
   }
 
   #onSkipped(id: string, why: string): void {
-    this.#report(`skipped the entry ${id}: ${why}`, 'skipped');
+    const text = this.#listener.describe(`skipped the entry ${id}: ${why}`);
+    const notice = `${text}; its dead letter goes to ${this.#deadLetters.channel}`;
+    this.#progress = { ...this.#progress, notice, skipped: this.#progress.skipped + 1 };
+    this.#listener.warn(notice, 'skipped');
   }
 
-  #report(text: string, counter: 'skipped' | 'losses'): void {
+  /** The entry was counted when its dead letter was made. */
+  #onLetterRefused(id: string, why: string): void {
+    const notice = `${this.#deadLetters.channel} refused the dead letter ${id}: ${this.#listener.describe(why)}`;
+    this.#progress = { ...this.#progress, notice };
+    this.#listener.warn(notice, 'refused letter');
+  }
+
+  #onLost(text: string): void {
     const notice = this.#listener.describe(text);
-    this.#progress = { ...this.#progress, notice, [counter]: this.#progress[counter] + 1 };
-    // each distinct loss is logged, but skipped entries count as repetitions of one warning
-    this.#listener.warn(notice, counter === 'losses' ? notice : counter);
+    this.#progress = { ...this.#progress, notice, losses: this.#progress.losses + 1 };
+    // each distinct loss is logged, whereas skipped entries count as repetitions of one warning
+    this.#listener.warn(notice, notice);
   }
 
   /** Stores the status whenever it has changed, so that every node can show it. */

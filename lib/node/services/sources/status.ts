@@ -10,7 +10,7 @@ export interface SourceStatus {
   readonly lag: number | null;
   /** Why the source is retrying or waiting. Otherwise the last skipped entry or loss, and what the source cannot check. */
   readonly error: string | null;
-  /** Entries that could not become messages. */
+  /** Entries that could not become messages, and became dead letters instead. */
   readonly skipped: number;
   /** How often the queue had dropped entries that were not read, or had gone back in its history. */
   readonly losses: number;

@@ -1,75 +1,13 @@
 /** The guarantees of every source, shown with one that an app defines. */
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
-import test, { type ExecutionContext } from 'ava';
-import { removeDirectory, temporaryDirectory } from '../../../../bench/harness/servers.js';
+import test from 'ava';
 import { sourcesAt } from '../../../../bench/sources/faults.js';
 import { until as eventually } from '../../../../bench/torture/harness/cluster.js';
-import { createNode, createToken, type GivenOptions, type Node, type SourceOptions } from '../../../../lib/index.js';
+import { createNode, createToken, type SourceOptions } from '../../../../lib/index.js';
 import { describeFailure } from '../../../../lib/node/services/sources/redaction.js';
-import type { SourceStatus } from '../../../../lib/node/services/sources/status.js';
 import { call, post, startCluster, startNode, until } from '../../running.js';
-
-/** A queue in memory. An entry's position is its number. */
-class List {
-  readonly entries: string[] = [];
-  /** The position of each call of `read`. */
-  readonly starts: unknown[] = [];
-  failure: Error | null = null;
-  readers = 0;
-
-  add(...values: unknown[]): void {
-    this.entries.push(...values.map((value) => JSON.stringify(value)));
-  }
-
-  source(channel = 'out'): SourceOptions {
-    return { name: 'list', channel, read: (position: number | undefined, signal) => this.#read(position, signal) };
-  }
-
-  async *#read(position: number | undefined, signal: AbortSignal) {
-    this.starts.push(position);
-    this.readers++;
-    try {
-      for (let next = position ?? 0; ; await pause(5, undefined, { signal })) {
-        if (this.failure !== null) throw this.failure;
-        const entries = this.entries
-          .slice(next)
-          .map((json, i) => ({ id: `${next + i + 1}`, json, position: next + i + 1 }));
-        next += entries.length;
-        yield { entries, lag: 0 };
-      }
-    } finally {
-      this.readers--;
-    }
-  }
-}
-
-const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
-
-function collect(node: Node, channel: string, after = 'start'): unknown[] {
-  const received: unknown[] = [];
-  node
-    .subscribe(channel, { after })
-    .on('message', ({ data }) => received.push(data))
-    .on('gap', () => received.push('gap'));
-  return received;
-}
-
-function statusWhen(node: Node, isWanted: (status: SourceStatus) => boolean): Promise<SourceStatus> {
-  return eventually('the status', 20_000, async () => (await sourcesAt(node.url)).find(isWanted));
-}
-
-function warningsOf(node: Node): string[] {
-  const warnings: string[] = [];
-  node.on('warning', (text) => warnings.push(text));
-  return warnings;
-}
-
-function onDisk(t: ExecutionContext, options: GivenOptions): GivenOptions {
-  const data = temporaryDirectory();
-  t.teardown(() => removeDirectory(data));
-  return { ...options, data };
-}
+import { collect, List, numbers, onDisk, statusWhen, warningsOf } from './list.js';
 
 test('an entry goes to the channel that its fields name, and long numbers keep their digits', async (t) => {
   const list = new List();
@@ -96,7 +34,9 @@ test('entries that cannot be messages are reported and counted, and the others a
   t.deepEqual(received, [{ to: 'out' }]);
   t.is(status.state, 'running');
   t.regex(status.error!, /^skipped the entry list:11: /);
-  t.deepEqual(warnings, ['source list: skipped the entry list:1: its data is not JSON']);
+  t.deepEqual(warnings, [
+    'source list: skipped the entry list:1: its data is not JSON; its dead letter goes to #failed:source:list',
+  ]);
   const metrics: string = (await call(node, '/metrics')).body;
   t.regex(metrics, /^halod_source_skipped_total\{source="list"\} 10$/m);
   t.regex(metrics, /^halod_source_running\{source="list"\} 1$/m);
@@ -174,8 +114,8 @@ for (const history of [0, 10]) {
 
 test('entries of the largest size are stored, and survive a restart before they are published', async (t) => {
   const list = new List();
-  const largest = ['"', '\\', '\t'].map((character) => character.repeat(32_767));
-  const options = onDisk(t, { sources: [list.source()] });
+  const largest = ['"', '\\', '\t'].map((character) => character.repeat(499_999));
+  const options = onDisk(t, { sources: [list.source()], messageSize: 1_000_000 });
   const first = await startNode(t, options);
   const publish = first.core.publish.bind(first.core);
   let sent = 0;
