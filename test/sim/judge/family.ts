@@ -10,7 +10,7 @@ const SEARCHED_SEEDS = 1_000;
 
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
-  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled'],
+  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large'],
   profileOf,
   scenarioOf: makeJudgeScenario,
   run: runJudge,

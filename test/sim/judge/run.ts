@@ -30,8 +30,8 @@ import {
   type CutKind,
   type JudgeFault,
   type JudgeScenario,
-  NODES_MAX,
   NOTICE_MS,
+  nodesMaxOf,
   type Step,
   USERS_START_MS,
 } from './steps.js';
@@ -49,8 +49,6 @@ const SETTLE_MS = 11_000;
 const AWAY_MS = 8_100;
 const RETURN_MS = 2_500;
 export const MEET_MS = 2_000;
-const TABS_FROM = NODES_MAX + USERS.length;
-const ALL_HOSTS = Array.from({ length: NODES_MAX }, (_, i) => i);
 /** A node that is killed sooner has not finished its drain. */
 const DRAIN_MS = 1_000;
 const POLL_MS = 100;
@@ -84,6 +82,9 @@ class JudgeRun {
   readonly #world: World;
   readonly #callers: Callers;
   readonly #violations: SimViolation[] = [];
+  /** The first hosts are for nodes. Those of the users follow, and then those of the browser's tabs. */
+  readonly #nodesMax: number;
+  readonly #tabsFrom: number;
   /** The hosts of all nodes that were ever started, and that no deploy has replaced. */
   readonly #members: number[];
   /** The hosts whose nodes are down or leave. */
@@ -99,10 +100,12 @@ class JudgeRun {
     this.#print = print;
     this.#memoryBytes = scenario.options.historyBytesPerNode;
     this.#members = Array.from({ length: scenario.nodes }, (_, i) => i);
-    const firstSpareHost = TABS_FROM + (scenario.hasOutbox ? TABS : 0);
+    this.#nodesMax = nodesMaxOf(scenario.nodes);
+    this.#tabsFrom = this.#nodesMax + USERS.length;
+    const firstSpareHost = this.#tabsFrom + (scenario.hasOutbox ? TABS : 0);
     const world = new World({
       seed: scenario.seed,
-      hosts: firstSpareHost + NODES_MAX * scenario.faults.filter(({ kind }) => kind === 'deploy').length,
+      hosts: firstSpareHost + this.#nodesMax * scenario.faults.filter(({ kind }) => kind === 'deploy').length,
       network: { ...LAN, lossMode: 'break', killLosesSuffix: true },
       program: (ports) => this.#newProgram(ports),
     });
@@ -115,7 +118,7 @@ class JudgeRun {
     this.#callers = new Callers({
       now: () => this.#time,
       after: (ms, run) => world.at(world.now + ms, run),
-      client: (user) => world.hosts[NODES_MAX + USERS.indexOf(user as 'ann')]!.process!.program as UserProgram,
+      client: (user) => world.hosts[this.#nodesMax + USERS.indexOf(user as 'ann')]!.process!.program as UserProgram,
       node: (number) => new NodeApi(world, this.#members[number % this.#members.length]!),
     });
   }
@@ -123,7 +126,7 @@ class JudgeRun {
   run(): JudgeOutcome {
     const [world, scenario, { history }] = [this.#world, this.#scenario, this.#callers];
     for (const host of this.#members) world.at(host * 20, () => world.start(host));
-    for (const i of USERS.keys()) world.at(USERS_START_MS - 100, () => world.start(NODES_MAX + i));
+    for (const i of USERS.keys()) world.at(USERS_START_MS - 100, () => world.start(this.#nodesMax + i));
     for (const step of scenario.faults) world.at(step.at, () => this.#take(step));
     const many = scenario.hasMany ? this.#startMany() : null;
     const browser = scenario.hasOutbox ? this.#startBrowser() : null;
@@ -179,8 +182,8 @@ class JudgeRun {
         channels: () => channels,
         open: (tab, { user }, outbox) => {
           this.#newPage = (ports) => new PageProgram({ urls, user, relay }, { outbox, user }, world, ports);
-          world.start(TABS_FROM + tab);
-          return world.hosts[TABS_FROM + tab]!.process!.program as PageProgram;
+          world.start(this.#tabsFrom + tab);
+          return world.hosts[this.#tabsFrom + tab]!.process!.program as PageProgram;
         },
       },
       this.#callers.history,
@@ -198,11 +201,15 @@ class JudgeRun {
     const { nodes, options, timing, relay, profile, seed } = this.#scenario;
     const urls = this.#world.hosts.slice(0, nodes).map(({ url }) => url);
     const deployment = this.#platform.deploymentOf(ports.host);
-    const isNode = ports.host < NODES_MAX || deployment !== undefined;
-    if (!isNode && ports.host >= TABS_FROM) return this.#newPage(ports);
+    const isNode = ports.host < this.#nodesMax || deployment !== undefined;
+    if (!isNode && ports.host >= this.#tabsFrom) return this.#newPage(ports);
     if (!isNode)
       return new UserProgram(
-        { urls: profile === 'deploy' ? [SERVICE_URLS.balancer] : urls, user: USERS[ports.host - NODES_MAX]!, relay },
+        {
+          urls: profile === 'deploy' ? [SERVICE_URLS.balancer] : urls,
+          user: USERS[ports.host - this.#nodesMax]!,
+          relay,
+        },
         this.#callers.history.errors,
         this.#world,
         ports,
@@ -293,9 +300,10 @@ class JudgeRun {
     }
   }
 
-  #cut(nodes: readonly number[], forMs: number, how: CutKind, from = ALL_HOSTS): void {
+  #cut(nodes: readonly number[], forMs: number, how: CutKind, from?: readonly number[]): void {
     const world = this.#world;
-    const others = from.filter((host) => !nodes.includes(host));
+    const all = from ?? Array.from({ length: this.#nodesMax }, (_, i) => i);
+    const others = all.filter((host) => !nodes.includes(host));
     if (how === 'reset') for (const a of nodes) for (const b of others) world.network.break(a, b);
     if (how !== 'in') world.inject({ at: world.now, kind: 'cut', from: nodes, to: others, forMs });
     if (how !== 'out') world.inject({ at: world.now, kind: 'cut', from: others, to: nodes, forMs });

@@ -1,14 +1,14 @@
 /**
  * Each seed picks its own cluster, limits, kinds of faults and kinds of operations (swarm testing).
  * Operations crowd around the moments at which faults begin and end. In the profile `chain`, each fault begins as the last one ends,
- * while users hold bound keys in one more channel.
+ * while users hold bound keys in one more channel. The profile `large` is either of the two with seven to nine nodes and a group.
  */
 import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/log/options.js';
 import { OperationMix, USERS } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
 import { makeDeployScenario } from './deploy-scenario.js';
 import { makeProgressScenario } from './progress-scenario.js';
-import { type JudgeFault, type JudgeScenario, NODES_MAX, NOTICE_MS, type Step, USERS_START_MS } from './steps.js';
+import { type JudgeFault, type JudgeScenario, NOTICE_MS, nodesMaxOf, type Step, USERS_START_MS } from './steps.js';
 
 const FAULT_KINDS = ['kill', 'kill', 'wipe', 'drain', 'stall', 'cut', 'split', 'outage', 'grow', 'restore'] as const;
 const DURATIONS_MS = [200, 1_200, 3_000, 6_000, 6_000, 10_000, 10_000, 16_000, 22_000, 35_000];
@@ -25,16 +25,25 @@ const HISTORIES: readonly HistoryLimits[] = [
   ...[2, 3].map((times) => ({ ...USUAL, bytes: times * LARGE_BYTES })),
 ];
 
-export const profileOf = (seed: number): string =>
-  seed % 8 === 7 ? (seed % 16 === 7 ? 'deploy' : 'unlabelled') : ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
+export function profileOf(seed: number): string {
+  if (seed % 16 === 7) return 'deploy';
+  if (seed % 16 === 15) return 'unlabelled';
+  if (seed % 16 === 11) return 'large';
+  return ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
+}
 
 export function makeJudgeScenario(seed: number, profile = profileOf(seed)): JudgeScenario {
   if (profile === 'progress') return makeProgressScenario(seed);
   if (profile === 'deploy') return makeDeployScenario(seed);
   if (profile === 'unlabelled') return { ...makeDeployScenario(seed), isUnlabelled: true };
-  const isChain = profile === 'chain';
+  return makeSwarmScenario(seed, profile);
+}
+
+function makeSwarmScenario(seed: number, profile: string): JudgeScenario {
   const random = new SeededRandom(seed, 5);
-  const nodes = random.pick([3, 3, 3, 4, 4, 5]);
+  const isLarge = profile === 'large';
+  const isChain = profile === 'chain' || (isLarge && random.chance(0.3));
+  const nodes = random.pick(isLarge ? [7, 8, 9, 9] : [3, 3, 3, 4, 4, 5]);
   const timing = random.chance(0.8) ? 'local' : 'lan';
   const busy = Array.from({ length: random.pick([1, 2, 3]) }, (_, i) => `room${i}:${random.below(100)}`);
   const channels = isChain ? [...busy, `room3:${random.below(100)}`] : busy;
@@ -45,7 +54,7 @@ export function makeJudgeScenario(seed: number, profile = profileOf(seed)): Judg
   const options: ChannelsOptions = {
     ...CHANNELS_DEFAULTS,
     slots: 16,
-    ...random.pick([{}, {}, {}, { copies: 2 }, nodes === 5 ? { acks: 3 } : {}]),
+    ...random.pick([{}, {}, {}, { copies: 2 }, nodes >= 5 ? { acks: 3 } : {}]),
     rules: [...rules, { pattern: 'board:*', ...USUAL, messages: 0, ageMs: 60_000 }],
     keyLimits: [...expiring, ...CHANNELS_DEFAULTS.keyLimits],
     ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
@@ -61,8 +70,8 @@ export function makeJudgeScenario(seed: number, profile = profileOf(seed)): Judg
   if (isFull) steps.push(...boards(random, workload, endsAt));
   if (isChain) steps.push(...holders(channels.at(-1)!));
   steps.sort((a, b) => a.at - b.at);
-  const rests = random.chance(isFull ? 0.4 : 0.03);
-  const [relay, hasMany] = [random.chance(0.3), random.chance(0.25)];
+  const rests = random.chance(isFull ? 0.4 : 0.03) && (!isLarge || random.chance(0.3));
+  const [relay, hasMany] = [random.chance(0.3), random.chance(0.25) || isLarge];
   return {
     seed,
     profile,
@@ -105,7 +114,7 @@ function makeFaults(
     let fault: JudgeFault;
     if (kind === 'restore') fault = { kind };
     else if (kind === 'grow') {
-      const added = Array.from({ length: Math.min(NODES_MAX - members, 1 + random.below(3)) }, () => members++);
+      const added = Array.from({ length: Math.min(nodesMaxOf(nodes) - members, 1 + random.below(3)) }, () => members++);
       fault = { kind, nodes: added };
     } else if (kind === 'outage') fault = { kind: 'kill', nodes: all.slice(0, 2 + random.below(members - 1)), forMs };
     else if (kind === 'split') fault = { kind: 'cut', nodes: all.slice(0, members >> 1), forMs, how };

@@ -77,7 +77,7 @@ export type Step = { readonly at: number; readonly partOf?: string } & (
 export interface JudgeScenario {
   readonly seed: number;
   readonly profile: string;
-  /** The nodes at the start. Hosts up to `NODES_MAX` may join them. */
+  /** The nodes at the start. Hosts up to `nodesMaxOf(nodes)` may join them. */
   readonly nodes: number;
   readonly timing: 'local' | 'lan';
   readonly options: ChannelsOptions;
@@ -99,7 +99,8 @@ export interface JudgeScenario {
   readonly rests: boolean;
 }
 
-export const NODES_MAX = 6;
+/** The size to which a cluster may grow. The hosts of users and of deploys come after that many. */
+export const nodesMaxOf = (nodes: number): number => Math.max(6, nodes + 1);
 /** A slow node stalls this many times. */
 export const STALLS = 4;
 export const USERS_START_MS = 1_500;
