@@ -10,11 +10,11 @@ const SEARCHED_SEEDS = 1_000;
 
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
-  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large'],
+  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large', 'partition'],
   profileOf,
   scenarioOf: makeJudgeScenario,
   run: runJudge,
-  describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, hasOutbox, rests } }) =>
+  describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, nodesOfWorkers, hasOutbox, rests } }) =>
     [
       `${nodes} nodes (${timing}), copies ${options.copies}, acks ${options.acks}`,
       ...channels.map((name, i) => {
@@ -23,6 +23,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
       }),
       ...(relay ? ['relay'] : []),
       ...(hasMany ? ['a pattern and a group'] : []),
+      ...(nodesOfWorkers ? [`workers at the nodes ${nodesOfWorkers.join(' and ')}`] : []),
       ...(hasOutbox ? ['an outbox'] : []),
       ...(rests ? ['rests'] : []),
     ].join('; '),

@@ -155,7 +155,7 @@ class JudgeRun {
   }
 
   #startMany(): ManyReaders {
-    const [world, { seed, profile, channels, endsAt, whenFull }] = [this.#world, this.#scenario];
+    const [world, { seed, profile, channels, endsAt, whenFull, nodesOfWorkers }] = [this.#world, this.#scenario];
     const ports = {
       now: () => this.#time,
       after: (ms: number, run: () => void) => world.at(world.now + ms, run),
@@ -167,7 +167,7 @@ class JudgeRun {
     if (profile === 'progress') world.at(USERS_START_MS, () => many.addReader('now', 0));
     const idleMs = whenFull !== undefined || random.chance(0.2) ? endsAt - USERS_START_MS : 0;
     const habits = { renews: profile === 'progress' || random.chance(0.5), idleMs, whenFull: whenFull ?? 'drop' };
-    world.at(USERS_START_MS, () => many.addGroup(habits));
+    world.at(USERS_START_MS, () => many.addGroup({ ...habits, nodesOfWorkers }));
     world.at(random.between(USERS_START_MS, endsAt), () => many.addReader(random.pick(['now', 'start'] as const)));
     return many;
   }

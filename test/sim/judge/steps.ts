@@ -90,6 +90,8 @@ export interface JudgeScenario {
   readonly hasMany: boolean;
   /** Set if the group's workers stay away until its work has filled the memory. */
   readonly whenFull?: WhenFull;
+  /** For each worker, the only nodes that it asks. By default it asks all. */
+  readonly nodesOfWorkers?: readonly (readonly number[])[];
   /** Two more users write through an outbox. */
   readonly hasOutbox: boolean;
   /** Faults and operations, so that a failing run is reduced to those that it needs. */

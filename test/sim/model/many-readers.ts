@@ -15,6 +15,8 @@ export interface GroupHabits {
   /** The workers begin this long after the group exists. */
   readonly idleMs: number;
   readonly whenFull: WhenFull;
+  /** For each worker, the numbers of the only nodes that it asks. By default it asks all. */
+  readonly nodesOfWorkers?: readonly (readonly number[])[] | undefined;
 }
 
 const WORKERS = 2;
@@ -53,7 +55,7 @@ export class ManyReaders {
     this.#read(this.#newApp(this.#begin({ user, by: 'pattern' })), after, restarts);
   }
 
-  addGroup({ renews, idleMs, whenFull }: GroupHabits): void {
+  addGroup({ renews, idleMs, whenFull, nodesOfWorkers }: GroupHabits): void {
     const [ports, random] = [this.#ports, this.#random];
     const readings = this.#begin({ user: 'a group', by: 'group', refuses: whenFull === 'refuse' });
     const plan = { match: this.#match, leaseMs: renews ? GROUP_LEASE_MS : LEASE_MS.fixed, whenFull };
@@ -61,7 +63,7 @@ export class ManyReaders {
     const startWorkers = (): void => {
       for (const reading of readings) reading.beganAt = ports.now();
       for (let i = 0; i < WORKERS; i++)
-        new HttpWorker(this.#newApp(readings), { ...setup, name: `worker ${i}` }).work();
+        new HttpWorker(this.#newApp(readings, nodesOfWorkers?.[i]), { ...setup, name: `worker ${i}` }).work();
     };
     const app = this.#newApp(readings);
     app.ask<true>(
@@ -88,8 +90,9 @@ export class ManyReaders {
     return readings;
   }
 
-  #newApp(readings: readonly ReaderRecord[]): HttpApp {
-    return new HttpApp(this.#ports, readings, this.#random.below(60));
+  #newApp(readings: readonly ReaderRecord[], nodes?: readonly number[]): HttpApp {
+    const api = (number: number) => this.#ports.api(nodes?.[number % nodes.length] ?? number);
+    return new HttpApp({ ...this.#ports, api }, readings, this.#random.below(60));
   }
 
   #read(app: HttpApp, after: string, restarts: number): void {
