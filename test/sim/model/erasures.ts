@@ -20,7 +20,6 @@ export const LISTED_AS: Readonly<Partial<Record<LossExcuse, string>>> = {
   'group-full': 'A group exceeds [its share of memory]',
   'forgotten-unread': 'A subscriber is away for over a day',
   'reused-id': 'You give a new message an `id` that the channel remembers',
-  'late-job': 'Only unreachable nodes have a job',
   'group-created-again': 'A worker creates its group again',
 };
 

@@ -42,7 +42,8 @@ const READERS: readonly Reader[] = ['subscriber', 'pattern', 'group'];
 const ONE_NODE: Partial<Outage> = { kind: 'unreachable', nodes: ['a'] };
 const TWO_NODES: Partial<Outage> = { kind: 'unreachable', nodes: ['a', 'b'] };
 const ALL_NODES: Partial<Outage> = { kind: 'down', nodes: ['a', 'b', 'c'] };
-const GAP_OF_ALL = { to: ['pattern', 'group'], reason: 'unknown', isOfAll: true } as const;
+const BUT_GROUP: readonly Reader[] = ['subscriber', 'pattern'];
+const GAP_OF_ALL = { to: ['pattern'], reason: 'unknown', isOfAll: true } as const;
 
 const FULL_MEMORY: Case = {
   outages: [ONE_NODE],
@@ -52,7 +53,7 @@ const FULL_MEMORY: Case = {
 };
 const SHORT_HISTORY: Case = {
   outages: [ONE_NODE],
-  gap: { to: ['subscriber', 'pattern'], reason: 'size' },
+  gap: { to: BUT_GROUP, reason: 'size' },
   limits: { messages: 2 },
   allows: ['reader-got-gap', 'retention'],
 };
@@ -88,14 +89,14 @@ const CASES: Readonly<Record<Excuse, Case>> = {
   },
   'gap-for-partition': {
     outages: [TWO_NODES],
-    gap: { to: READERS, reason: 'unknown' },
+    gap: { to: BUT_GROUP, reason: 'unknown' },
     settings: { nodes: 4 },
     allows: ['reader-got-gap'],
   },
   'gap-for-long-outage': {
     outages: [ONE_NODE],
     faultMs: 2 * DAY_MS,
-    gap: { to: READERS, reason: 'size' },
+    gap: { to: BUT_GROUP, reason: 'size' },
     limits: { ageMs: 7 * DAY_MS },
     change: ({ readings }) => pause(readings),
     allows: ['reader-got-gap'],
@@ -115,7 +116,7 @@ const CASES: Readonly<Record<Excuse, Case>> = {
   'gap-for-retention': SHORT_HISTORY,
   'gap-for-owed-gap': {
     ...SHORT_HISTORY,
-    gap: { ...GAP_OF_ALL, to: ['pattern'] },
+    gap: GAP_OF_ALL,
     change: ({ writes, readings }) => {
       const { text } = writes.find(({ calledAt }) => calledAt >= FAULT_AT)!;
       const { events } = readings.find(({ by }) => by === 'pattern')!;
@@ -124,7 +125,11 @@ const CASES: Readonly<Record<Excuse, Case>> = {
     },
     allows: ['retention'],
   },
-  'gap-for-overlapping-faults': { outages: [ONE_NODE, { from: FAULT_AT + 1_000 }], gap: GAP_OF_ALL, allows: [] },
+  'gap-for-overlapping-faults': {
+    outages: [ONE_NODE, { from: FAULT_AT + 1_000 }],
+    gap: { ...GAP_OF_ALL, to: ['pattern', 'group'] },
+    allows: [],
+  },
   deleted: CLEARING,
   'edited-again': {
     change: ({ writes, readings, reads }) => {
@@ -179,13 +184,6 @@ const CASES: Readonly<Record<Excuse, Case>> = {
   },
   'group-created-again': LOST_GROUP,
   'group-full': FULL_MEMORY,
-  'late-job': {
-    outages: [TWO_NODES],
-    faultMs: 70_000,
-    gap: GAP_OF_ALL,
-    limits: { messages: 2 },
-    allows: ['late-job', 'retention'],
-  },
 };
 
 for (const [excuse, { allows, ...given }] of Object.entries(CASES)) {

@@ -32,8 +32,7 @@ export type LossExcuse =
   | 'reader-got-gap'
   | 'forgotten-unread'
   | 'group-created-again'
-  | 'group-full'
-  | 'late-job';
+  | 'group-full';
 
 export type Excuse = GapExcuse | LossExcuse;
 

@@ -15,8 +15,6 @@ import type { GroupWork } from './work.js';
 
 /** A reader that has begun or resumed is up to date after this time. */
 const CONNECT_MS = 1_000;
-/** docs/design/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
-export const LATE_WORK_MS = 60_000;
 /** docs/design/faults.md: a channel may be quiet for this long without a gap for its subscribers. */
 const QUIET_KEPT_MS = 7 * CHANNEL_KEPT_MS;
 
@@ -74,7 +72,9 @@ export class GapRules {
   /** `since`: when the reader was last known to be up to date. */
   #causesOf(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent, since: number): ExcuseConditions<GapExcuse> {
     const { channels, rollbacks, damagedAt, timeline } = this.#facts;
-    if (reading.by === 'group' && isCreatedAgain(gap))
+    // a group waits for the jobs of absent nodes, so no partition, outage or deploy causes a gap for it
+    const isGroup = reading.by === 'group';
+    if (isGroup && isCreatedAgain(gap))
       return {
         'gap-for-lost-group': () =>
           rollbacks.some((back) => back.at >= since && back.at <= gap.at && mayLoseGroup(back, reading)),
@@ -84,19 +84,19 @@ export class GapRules {
     const isRemembered = reading.by === undefined && timeline.isQuietWithin(QUIET_KEPT_MS, since, gap.at);
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
-    const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
+    const isStray = ({ calledAt, returnedAt }: Write) => !isGroup && timeline.isDivided(calledAt, returnedAt);
     const ofEveryGap: ExcuseConditions<GapExcuse> = {
       'gap-for-full-memory': () => this.mayFollowEviction(reading, gap),
       'gap-for-rollback': () => rollbacks.some(({ at }) => isNews(at)),
       'gap-for-damage': () => damagedAt.some(isNews),
       'gap-for-absent-holders': () => this.#isAboutLostHolders(reading, gap),
-      'gap-for-partition': () => timeline.wentOnDivided(since, gap.at),
-      'gap-for-long-outage': () => !isRemembered && timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at),
+      'gap-for-partition': () => !isGroup && timeline.wentOnDivided(since, gap.at),
+      'gap-for-long-outage': () => !isGroup && !isRemembered && timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at),
     };
     if (gap.isOfAll)
       return {
         ...ofEveryGap,
-        'gap-for-kill-in-deploy': () => timeline.hasKilledInDeploy('acks', since, gap.at),
+        'gap-for-kill-in-deploy': () => !isGroup && timeline.hasKilledInDeploy('acks', since, gap.at),
         'gap-for-stray-write': () => channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w))),
         'gap-for-owed-gap': () => this.#mayReplaceOwedGap(reading, gap, since),
       };
@@ -107,15 +107,7 @@ export class GapRules {
         'gap-for-deletion': () => recent.some(({ kind }) => kind === 'clear' || kind === 'delete'),
       };
     const missed = this.#mayHaveMissed(channel, reading, gap, recent);
-    // docs/design/faults.md: a nearly full node does not wait that long, and cannot tell whether a late entry was a new job
-    const lateMs = this.#facts.mayEvict ? 0 : LATE_WORK_MS;
-    // an owner that is cut off also stores entries of its own, such as the removal of a bound key
-    const mayBeLate = (write: Write): boolean =>
-      timeline.hasOutageOf(lateMs, write.calledAt, write.returnedAt) ||
-      (channel.mayBeRewritten(write, gap.at) &&
-        timeline.hasOutageOf(LATE_WORK_MS, Math.max(since, write.calledAt), gap.at));
-    const isKeptForGroup = (write: Write): boolean =>
-      reading.by === 'group' && write.calledAt > reading.subscribedAt && !mayBeLate(write);
+    const isKeptForGroup = (write: Write): boolean => isGroup && write.calledAt > reading.subscribedAt;
     return {
       ...ofEveryGap,
       'gap-for-stray-write': () => missed.some(isStray),

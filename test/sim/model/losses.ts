@@ -1,7 +1,7 @@
 /** The rules about acknowledged writes that a read or a reader lacks. Only a named excuse allows that. */
 import { CHANNEL_KEPT_MS, type ChannelModel, edits, hasSameId, RETURN_MS } from './channel-model.js';
 import { type ExcuseConditions, type Excused, firstExcuse, type LossExcuse } from './excuses.js';
-import { type GapRules, isCreatedAgain, LATE_WORK_MS } from './gaps.js';
+import { type GapRules, isCreatedAgain } from './gaps.js';
 import {
   describeRead,
   describeReading,
@@ -137,13 +137,10 @@ export class LossRules {
       'reader-got-gap': () => gaps.length > 0,
       'forgotten-unread': () => passedAt >= calledAt + CHANNEL_KEPT_MS && this.#mayBeForgottenUnread(write),
     };
-    // a gap alone does not excuse a missing job, because most gaps of a group only say that the nodes are in doubt
+    // a gap alone does not excuse a missing job, because it may only say that the nodes are in doubt
     const ofGroup: ExcuseConditions<LossExcuse> = {
       'group-created-again': () => gaps.some(isCreatedAgain),
       'group-full': () => gaps.some((gap) => gapRules.mayFollowEviction(reading, gap)),
-      'late-job': () =>
-        timeline.hasOutageOf(LATE_WORK_MS, calledAt, returnedAt) &&
-        gaps.some(({ at }) => !channel.isRetained(write, at)),
     };
     return {
       deleted: () =>

@@ -19,6 +19,7 @@ const DAY = 86_400;
 class Story {
   readonly history = new UserHistory();
   #copies = 3;
+  #nodes = 3;
   limits: ChannelLimits = { messages: 100, bytes: 100_000, ageMs: 3_600_000 };
 
   /** Its id is its text, unless `fields` has another. */
@@ -152,6 +153,12 @@ class Story {
     return this;
   }
 
+  /** Nodes a and b are cut off from c, d and e. */
+  splits(from: number, to: number): this {
+    this.#nodes = 5;
+    return this.away(from, to, 'ab');
+  }
+
   holds(at: number, bytes: number): this {
     this.history.memory.push({ node: 'a', at: at * 1_000, bytes, limitBytes: MEMORY_BYTES });
     return this;
@@ -166,7 +173,7 @@ class Story {
     const cluster = {
       acks: 2,
       copies: this.#copies,
-      nodes: 3,
+      nodes: this.#nodes,
       memoryBytes: MEMORY_BYTES,
       noticeMs: 4_000,
       meetMs: 2_000,
@@ -218,16 +225,18 @@ const resumedAndServedAt = (at: number) =>
     .gets({ at: at * 1_000 });
 const backlog = (bytes: number, got: string) =>
   story().write(1, 'publish', 'x', { bytes }).reader(100, got).by('group');
-/** The group gets both jobs and then a gap, while another channel takes this much memory. */
-const retriedInOutage = (bytes: number) =>
-  story()
+/** Two messages are published in a long partition to a channel that keeps one. The reader gets these when it has healed. */
+const afterLongSplit = (...got: string[]) =>
+  two()
     .keeps({ messages: 1 })
-    .write(1, 'publish', 'x', { returnedAt: 3_000 })
-    .write(4, 'publish', 'y')
-    .write(5, 'publish', 'other', { channel: 'other', bytes })
-    .away(1, 8, 'a')
-    .reader(100, 'x', 'y', 'gap')
-    .by('group');
+    .splits(0.5, 120)
+    .reader(200, ...got)
+    .gets({ at: 121_000 });
+const afterDays = () =>
+  one()
+    .away(2, 2 * DAY, 'a')
+    .reader(NEVER, 'x', 'gap')
+    .lastAt(2 * DAY);
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
@@ -250,7 +259,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'gone-is-gone',
     deleted().reader(100, 'x').by('group').asks(3),
     deleted().reader(100, 'x').by('group').asks(1.5),
-    deleted().reader(100, 'x', 'gap').by('group').away(2, 2.1, 'ab').asks(5),
+    deleted().reader(100, 'x', 'gap of all').by('group').overlapsUntil(20).asks(5),
   ],
   [
     'a group repeats a message within its lease, even after a fault',
@@ -586,16 +595,39 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     two().keeps({ messages: 1 }).reader(100, 'gap', 'y').by('pattern'),
   ],
   [
-    'a group gets a gap after an outage in which no node can have stored an entry',
+    'a long partition costs a group a job beyond the retention',
     'work-is-kept',
-    one().away(2, 7_200, 'a').reader(NEVER, 'x', 'gap').by('group').lastAt(7_200),
-    bound().away(2, 7_200, 'a').reader(NEVER, 'x', 'gap').by('group').lastAt(7_200),
+    afterLongSplit('gap', 'y').by('group'),
+    afterLongSplit('gap', 'y').by('pattern'),
+    afterLongSplit('x', 'y').by('group'),
   ],
   [
-    'a short outage gives a group a gap although the nodes have room',
+    'a partition gives a group a gap for a channel of which it has all jobs',
     'work-is-kept',
-    retriedInOutage(10),
-    retriedInOutage(900_000),
+    afterLongSplit('x', 'y', 'gap').by('group'),
+  ],
+  [
+    'a partition gives a group a gap for all channels',
+    'gap-has-cause',
+    afterLongSplit('x', 'y', 'gap of all').by('group'),
+    afterLongSplit('x', 'y', 'gap of all').by('pattern'),
+  ],
+  [
+    'a group gets a gap because a write was under way when all nodes stopped',
+    'gap-has-cause',
+    one().away(1, 5, 'abc', 'down').reader(100, 'x', 'gap of all').by('group'),
+  ],
+  [
+    'a group gets a gap because a node was away for days',
+    'work-is-kept',
+    afterDays().by('group'),
+    afterDays().by('pattern'),
+  ],
+  [
+    'retention gives a group a gap, unless the job was published while the group was being created',
+    'work-is-kept',
+    two().keeps({ messages: 1 }).away(0, 5, 'a').reader(100, 'gap', 'y').by('group'),
+    two().keeps({ messages: 1 }).away(0, 5, 'a').reader(100, 'gap', 'y').by('group').reads({ subscribedAt: 1_500 }),
   ],
   [
     'a full node drops the work of a group that has asked to refuse instead',
@@ -649,10 +681,10 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     two().overlapsUntil(20).reader(100, 'gap of all', 'x', 'y').by('group'),
   ],
   [
-    'a job is missing behind the gap of a deploy that has killed nodes',
-    'work-is-kept',
-    two().killsInDeploy(3).reader(100, 'gap of all', 'y').by('group'),
+    'a deploy that has killed nodes gives a group a gap',
+    'gap-has-cause',
     two().killsInDeploy(3).reader(100, 'gap of all', 'x', 'y').by('group'),
+    two().killsInDeploy(3).reader(100, 'gap of all', 'x', 'y').by('pattern'),
   ],
   [
     'two concurrent messages with one id are both missing',
