@@ -9,7 +9,7 @@ import { publisher } from '../../../lib/client/index.js';
 import type { ConsumeOptions } from '../../../lib/wire/client/groups.js';
 import type { WireMessage } from '../../../lib/wire/messages.js';
 import type { Callers } from '../../../test/sim/model/callers.js';
-import { NEVER, type ReaderRecord, textsIn } from '../../../test/sim/model/history.js';
+import { NEVER, type ReaderRecord, textsIn, type WorkerLease } from '../../../test/sim/model/history.js';
 import { activate, eventsOf, gapOf, newReadings, record } from '../../../test/sim/model/seen-items.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import { Addresses } from '../clients/addresses.js';
@@ -23,6 +23,8 @@ const PULSE_MS = 400;
 const ABSENT = { share: 0.2, users: 8 } as const;
 /** No other write has such a number. */
 const NUMBERS_FROM = 6_000_000;
+/** `consume` does not say when an acknowledgement is confirmed, so the model assumes that this takes no longer. */
+const ACKNOWLEDGED_MS = 10_000;
 const WORKERS = 2;
 /** Longer than two leases, so it runs once only if they are renewed. */
 const LONG_JOB = { share: 0.03, ms: 18_000 } as const;
@@ -139,7 +141,8 @@ export class SteadyUsers {
     signal: AbortSignal,
   ): Promise<void> {
     const { channel } = message;
-    const [from, lease] = [performance.now(), { endsAt: NEVER }];
+    const from = performance.now();
+    const lease: WorkerLease = { endsAt: NEVER };
     record(readings, channel, eventsOf(message), { at: from, lease });
     if (this.#random.chance(LONG_JOB.share)) {
       const ends = AbortSignal.any([signal, this.#calm.signal]);
@@ -148,6 +151,7 @@ export class SteadyUsers {
     }
     const to = performance.now();
     if (signal.aborted) lease.endsAt = to;
+    else lease.finishedAt = to + ACKNOWLEDGED_MS;
     this.#callers.history.jobs.push({ worker, channel, from, to, lostAt: signal.aborted ? to : undefined });
   }
 }

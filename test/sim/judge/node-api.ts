@@ -27,6 +27,10 @@ export class NodeApi implements ChannelApi {
     this.#host = host;
   }
 
+  get node(): string {
+    return String(this.#host);
+  }
+
   protected get isRunning(): boolean {
     return this.#world.hosts[this.#host]!.process !== undefined;
   }

@@ -54,9 +54,15 @@ export interface Read {
   readonly texts: readonly string[];
 }
 
-/** From `endsAt` on, a group may hand out the messages again. That is never, once they were acknowledged in time. */
 export interface WorkerLease {
+  /** From then on, a group may hand out the messages again. That is never, once they were acknowledged in time. */
   endsAt: number;
+  readonly askedAt?: number;
+  /** When the acknowledgement was confirmed, if that was in time. */
+  finishedAt?: number;
+  /** The nodes at which the worker got the messages and acknowledged them, if it knows those. */
+  readonly givenBy?: string | undefined;
+  finishedBy?: string | undefined;
 }
 
 /** `currentAt`: what was deleted before this time must not come. It is the start of the reading unless given. */

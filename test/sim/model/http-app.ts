@@ -32,6 +32,8 @@ export interface RenewalTerms {
 
 /** The calls over one connection to one node. */
 export interface PatternApi {
+  /** The node's name in outages, if that is known. */
+  readonly node?: string;
   readPattern(match: string, after: string, done: Answered<SeenPage>): void;
   putGroup(plan: GroupPlan, done: Answered<true>): void;
   /** `not-found`: the group does not exist. */
@@ -65,10 +67,10 @@ export class HttpApp {
     this.#node = node;
   }
 
-  /** Asks one node after the other until one answers. `askedAt` is the time of the last attempt. */
+  /** Asks one node after the other until one answers. `askedAt` and `node` are those of the last attempt. */
   ask<T>(
     call: (api: PatternApi, done: Answered<T>) => void,
-    then: (answer: T, askedAt: number) => void,
+    then: (answer: T, askedAt: number, node: string | undefined) => void,
     waitMs = 0,
   ): void {
     if (this.#hasEnded) return;
@@ -77,7 +79,7 @@ export class HttpApp {
     const done = (answer?: T): void => {
       if (isOver || this.#hasEnded) return;
       isOver = true;
-      if (answer !== undefined) return then(answer, askedAt);
+      if (answer !== undefined) return then(answer, askedAt, api.node);
       api.hangUp();
       this.moveOn();
       this.#ports.after(RETRY_MS, () => this.ask(call, then, waitMs));

@@ -38,7 +38,7 @@ export class HttpWorker {
   work(id = this.#setup.random.name(12)): void {
     const { ports, random, renews } = this.#setup;
     const terms = renews ? { id, leaseMs: this.#leaseMs } : undefined;
-    const onBatch = (batch: SeenBatch | 'not-found', askedAt: number): void => {
+    const onBatch = (batch: SeenBatch | 'not-found', askedAt: number, node: string | undefined): void => {
       if (batch === 'not-found') this.#createAgain(id);
       else if (batch.items.length === 0) this.work(id);
       else if (renews && this.#happens(0.05)) {
@@ -48,7 +48,7 @@ export class HttpWorker {
       } else if (this.#happens(0.02)) {
         for (const reading of this.#app.readings) reading.crashedAt?.push(ports.now());
         ports.after(RESTART_MS, () => this.work());
-      } else this.#handle(batch, askedAt);
+      } else this.#handle(batch, askedAt, node);
     };
     this.#app.ask((api, done) => api.next(random.pick([1, 3, 100]), terms, done), onBatch, WAIT_MS);
   }
@@ -63,16 +63,19 @@ export class HttpWorker {
     this.#app.ask<true>((api, done) => api.putGroup(plan, done), onCreated);
   }
 
-  #handle(batch: SeenBatch, askedAt: number): void {
+  #handle(batch: SeenBatch, askedAt: number, givenBy: string | undefined): void {
     const { name, ports, jobs, renews } = this.#setup;
-    const [from, lease] = [ports.now(), { endsAt: askedAt + this.#leaseMs }];
+    const from = ports.now();
+    const lease: WorkerLease = { askedAt, givenBy, endsAt: askedAt + this.#leaseMs };
     for (const { channel, events } of batch.items)
       record(this.#app.readings, channel, events, { at: from, currentAt: askedAt - GROUP_STALE_MS, lease });
-    const onAcknowledged = (): void => {
-      if (ports.now() < lease.endsAt) lease.endsAt = NEVER;
+    const onAcknowledged = (_answer: true, _askedAt: number, finishedBy: string | undefined): void => {
+      if (ports.now() < lease.endsAt) Object.assign(lease, { endsAt: NEVER, finishedAt: ports.now(), finishedBy });
       this.work();
     };
     const finish = (lostAt?: number): void => {
+      // the acknowledgement of a lost lease is confirmed too, but finishes nothing
+      lease.endsAt = Math.min(lease.endsAt, lostAt ?? NEVER);
       for (const channel of new Set(batch.items.map((item) => item.channel)))
         jobs.push({ worker: name, channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
       this.#app.ask<true>((api, done) => api.acknowledge(batch.receipt, done), onAcknowledged);

@@ -71,6 +71,20 @@ class Story {
     return this;
   }
 
+  /** The group gets the job x at the node `givenBy`, and its acknowledgement is confirmed at the time `to`. */
+  works(from: number, to: number, givenBy: string, finishedBy = givenBy): this {
+    if (this.history.readings.length === 0) this.reader(200).by('group');
+    const at = from * 1_000;
+    const lease = { askedAt: at, givenBy, endsAt: NEVER, finishedAt: to * 1_000, finishedBy };
+    this.history.readings[0]!.events.push({ at, type: 'message', text: 'x', id: 'x', lease });
+    return this;
+  }
+
+  losesJournalsFrom(from: number, at: number): this {
+    this.history.addRollback({ to: 'journals', lostFrom: from * 1_000, at: at * 1_000 });
+    return this;
+  }
+
   /** Makes the last reader one of a pattern, or a group. */
   by(by: 'pattern' | 'group'): this {
     return this.reads({ by });
@@ -193,6 +207,8 @@ const whileDown = (nodes: string, ...got: string[]) =>
     .away(8, 12, nodes, 'down')
     .reader(100, ...got)
     .reads({ after: 'start' });
+/** It is answered so soon that only one owner can have stored it. */
+const job = () => story().write(1, 'publish', 'x', { returnedAt: 1_002 });
 const deleted = () => one().write(2, 'delete', 'd', { target: 'x' });
 const cleared = () => one().write(2, 'clear', 'c');
 const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
@@ -666,10 +682,54 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     story().job(1, 20, true).overlapsUntil(30),
   ],
   [
-    'overlapping faults repeat a job without a gap',
+    'overlapping faults repeat a job, even after a gap',
     'delivered-once',
-    two().overlapsUntil(20).reader(100, 'x', 'y', 'y').by('group'),
     two().overlapsUntil(20).reader(100, 'x', 'y', 'gap of all', 'y').by('group'),
+    two().overlapsUntil(20).reader(100, 'x', 'y', 'gap of all').by('group'),
+  ],
+  [
+    'a job that was finished before a partition runs again, unless it was under way when that began',
+    'delivered-once',
+    job().works(2, 3, 'c').splits(5, 30).works(20, 21, 'a'),
+    job().works(2, 6, 'c').splits(5, 30).works(20, 21, 'a'),
+    job().works(2, 4.9, 'c').splits(5, 30).works(40, 41, 'c'),
+  ],
+  [
+    'a job that one side of a partition has finished runs again, unless the other side has handed it out too',
+    'delivered-once',
+    job().splits(1.5, 30).works(10, 11, 'c').works(31, 32, 'd'),
+    job().splits(1.5, 30).works(10, 11, 'c').works(20, 21, 'a'),
+    job().splits(1.5, 30).works(10, 11, 'c').works(12, 13, 'a').works(40, 41, 'c'),
+    job().splits(1.5, 30).works(10, 11, 'c', 'a').works(20, 21, 'c'),
+  ],
+  [
+    'a finished job runs again on the other side when the partition is over',
+    'delivered-once',
+    job().splits(1.5, 30).works(10, 11, 'c').works(40, 41, 'a'),
+  ],
+  [
+    'a job runs again after a partition, unless its publish may have been stored twice',
+    'delivered-once',
+    story().write(8, 'publish', 'x', { returnedAt: 8_002 }).splits(5, 30).works(10, 11, 'c').works(40, 41, 'c'),
+    story().write(4, 'publish', 'x', { returnedAt: 8_002 }).splits(5, 30).works(10, 11, 'c').works(40, 41, 'c'),
+    job().write(9, 'publish', 'y', { id: 'x' }).splits(8, 30).works(10, 11, 'c').works(40, 41, 'c'),
+  ],
+  [
+    'a job that was finished while two nodes were down runs again when they are back',
+    'delivered-once',
+    job().away(1.5, 30, 'ab', 'down').works(10, 11, 'c').works(31, 32, 'a'),
+  ],
+  [
+    'a finished job runs again while many nodes are away, unless the others may have missed its acknowledgement',
+    'delivered-once',
+    job().away(1.5, 6, 'a', 'down').works(4, 5, 'b').away(15, 30, 'bc', 'down').works(20, 21, 'a'),
+    job().away(1.5, 16, 'a', 'down').works(4, 5, 'b').away(15, 30, 'bc', 'down').works(20, 21, 'a'),
+  ],
+  [
+    'a finished job runs again after a restart of all nodes, unless writes were rolled back',
+    'delivered-once',
+    job().works(2, 3, 'a').away(4, 6, 'abc', 'down').works(9, 10, 'a'),
+    job().works(2, 3, 'a').away(4, 6, 'abc', 'down').losesJournalsFrom(2.5, 5).works(9, 10, 'a'),
   ],
   ['overlapping faults lose a message', 'nothing-lost', two().overlapsUntil(20).read(3, 'history', 'y')],
   ['overlapping faults hide a message without a gap', 'no-silent-hole', two().overlapsUntil(20).reader(100, 'y')],

@@ -8,6 +8,7 @@ import {
   describeWrite,
   NEVER,
   type Read,
+  type ReaderEvent,
   type ReaderRecord,
   type Settings,
   type UserHistory,
@@ -15,6 +16,7 @@ import {
 } from './history.js';
 import { LossRules } from './losses.js';
 import { ProgressRules } from './progress.js';
+import { JobRepeats } from './repeats.js';
 import { ANSWER_MS, Timeline } from './timeline.js';
 import type { Rule, Violation } from './violation.js';
 import { GroupWork } from './work.js';
@@ -36,6 +38,7 @@ class Judge {
   readonly #settings: Settings;
   readonly #timeline: Timeline;
   readonly #work: GroupWork;
+  readonly #repeats: JobRepeats;
   readonly #losses: LossRules;
   readonly #hasRefusingGroup: boolean;
   readonly #writes: ReadonlyMap<string, Write>;
@@ -48,6 +51,7 @@ class Judge {
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
     this.#work = new GroupWork(history, settings, this.#timeline);
+    this.#repeats = new JobRepeats(history, settings, this.#timeline);
     this.#hasRefusingGroup = readings.some(({ refuses }) => refuses);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt, of the caller or of a node
     const isCertain = ({ outcome, ifAbsent }: Write) => outcome === 'stored' || (ifAbsent && outcome === 'unavailable');
@@ -299,7 +303,7 @@ class Judge {
             received.get(write) === event.id &&
             !channel.mayBeStoredAgain(write) &&
             write.kind !== 'edit' &&
-            !this.#mayRepeat(reading, write, event.at, (gaps.at(-1) ?? -NEVER) >= cameAt.get(write)!)
+            !this.#mayRepeat(reading, write, event, (gaps.at(-1) ?? -NEVER) >= cameAt.get(write)!)
           )
             this.#report('delivered-once', event.at, `${where} got twice`, write);
           if (event.user !== undefined && event.user !== write.user)
@@ -323,15 +327,15 @@ class Judge {
   }
 
   /**
-   * A group repeats a message whose lease has run out, or after a gap while faults overlap. Like a pattern, it also does after a split
-   * through which it has read. A subscriber only repeats what both sides have stored, after a gap: that may hide a clearing, which would
-   * have freed the id.
+   * A pattern repeats messages after a split through which it has read. A subscriber only repeats what both sides have stored, after
+   * a gap: that may hide a clearing, which would have freed the id.
    */
-  #mayRepeat(reading: ReaderRecord, write: Write, at: number, isAfterGap: boolean): boolean {
+  #mayRepeat(reading: ReaderRecord, write: Write, repeat: ReaderEvent, isAfterGap: boolean): boolean {
     if (reading.by === undefined) return isAfterGap && this.#isDivided(write);
-    if (reading.by === 'group' && isAfterGap && !this.#timeline.isPrecise(at, at)) return true;
-    const last = reading.events.findLast((e) => e.type === 'message' && e.text === write.text && e.at < at);
-    return at >= (last?.lease?.endsAt ?? NEVER) || this.#hasReadDivided(reading, write, at);
+    if (reading.by !== 'group') return this.#hasReadDivided(reading, write, repeat.at);
+    const before = reading.events.slice(0, reading.events.indexOf(repeat));
+    const earlier = before.filter((event) => event.type === 'message' && event.text === write.text);
+    return this.#repeats.allows(this.#channels.get(write.channel)!, write, earlier, repeat);
   }
 
   /** A reader that begins after a split has no excuse, because it was on neither side. */
