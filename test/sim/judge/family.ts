@@ -1,4 +1,5 @@
 /** `npm run sim -- judge`: every operation meets every fault, and the model (../model) judges what users see. */
+import { historyLimitsOf } from '../../../lib/core/log/options.js';
 import type { Family } from '../family.js';
 import { JUDGE_MUTANTS, type JudgeMutant } from './mutants.js';
 import { PrecisionReport } from './precision-report.js';
@@ -10,15 +11,15 @@ const SEARCHED_SEEDS = 1_000;
 
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
-  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large', 'partition'],
+  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large', 'partition', 'failing'],
   profileOf,
   scenarioOf: makeJudgeScenario,
   run: runJudge,
   describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, nodesOfWorkers, hasOutbox, rests } }) =>
     [
       `${nodes} nodes (${timing}), copies ${options.copies}, acks ${options.acks}`,
-      ...channels.map((name, i) => {
-        const { messages, bytes } = options.rules[i]!;
+      ...channels.map((name) => {
+        const { messages, bytes } = historyLimitsOf(options, name);
         return `${name} keeps ${messages} messages, ${bytes} bytes`;
       }),
       ...(relay ? ['relay'] : []),

@@ -66,9 +66,9 @@ export class SimulatedPatternApi extends NodeApi implements PatternApi {
     this.call((core, now) => core.renewLease(GROUP, { receipt, keep: indexes! }, answer, now));
   }
 
-  acknowledge(receipt: string, done: Answered<true>): void {
+  acknowledge(receipt: string, done: Answered<true>, failed: readonly number[]): void {
     this.#ask<void, true>(
-      (core, answer, now) => void core.acknowledgeBatch(GROUP, { receipt }, answer, now),
+      (core, answer, now) => void core.acknowledgeBatch(GROUP, { receipt, failed }, answer, now),
       () => true,
       done,
     );

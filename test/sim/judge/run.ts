@@ -11,6 +11,7 @@ import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.j
 import type { Print, SimViolation } from '../family.js';
 import { importOf } from '../memory-journal.js';
 import { Callers } from '../model/callers.js';
+import { FAILING_PREFIX } from '../model/failing-jobs.js';
 import { describeHistory, NEVER, type Outage, type Settings, textsIn, type UserHistory } from '../model/history.js';
 import { ManyReaders } from '../model/many-readers.js';
 import { OutboxUsers, TABS } from '../model/outbox-users.js';
@@ -52,6 +53,8 @@ export const MEET_MS = 2_000;
 /** A node that is killed sooner has not finished its drain. */
 const DRAIN_MS = 1_000;
 const POLL_MS = 100;
+/** No other write has such a number. */
+const FAILING_FROM = 8_000_000;
 const REST_MS = 16.5 * 60_000;
 /** A client gives up after 30 s. */
 const ANSWER_MS = 40_000;
@@ -155,7 +158,10 @@ class JudgeRun {
   }
 
   #startMany(): ManyReaders {
-    const [world, { seed, profile, channels, endsAt, whenFull, nodesOfWorkers }] = [this.#world, this.#scenario];
+    const [world, { seed, profile, channels, endsAt, whenFull, backoffMs, nodesOfWorkers }] = [
+      this.#world,
+      this.#scenario,
+    ];
     const ports = {
       now: () => this.#time,
       after: (ms: number, run: () => void) => world.at(world.now + ms, run),
@@ -167,7 +173,7 @@ class JudgeRun {
     if (profile === 'progress') world.at(USERS_START_MS, () => many.addReader('now', 0));
     const idleMs = whenFull !== undefined || random.chance(0.2) ? endsAt - USERS_START_MS : 0;
     const habits = { renews: profile === 'progress' || random.chance(0.5), idleMs, whenFull: whenFull ?? 'drop' };
-    world.at(USERS_START_MS, () => many.addGroup({ ...habits, nodesOfWorkers }));
+    world.at(USERS_START_MS, () => many.addGroup({ ...habits, backoffMs, nodesOfWorkers }));
     world.at(random.between(USERS_START_MS, endsAt), () => many.addReader(random.pick(['now', 'start'] as const)));
     return many;
   }
@@ -233,9 +239,19 @@ class JudgeRun {
 
   #take(step: Step): void {
     if (step.kind === 'backup') return this.#inspectNodes();
+    if (step.kind === 'failing-jobs') return this.#publishFailingJobs(step.count);
     if (!('channel' in step)) return this.#inject(step, step.partOf ?? `step ${this.#scenario.faults.indexOf(step)}`);
     const { at: _, ...operation } = step;
     this.#callers.perform(operation);
+  }
+
+  /** Ten go to one node every 10 ms. */
+  #publishFailingJobs(count: number): void {
+    for (let i = 0; i < count; i++) {
+      const [number, burst] = [FAILING_FROM + i, Math.floor(i / 10)];
+      const job = { number, id: `${number}`, channel: FAILING_PREFIX + i, user: '', node: burst, bytes: 16 };
+      this.#world.at(this.#world.now + burst * 10, () => this.#callers.perform({ kind: 'publish', ...job }));
+    }
   }
 
   #inject(fault: JudgeFault, partOf: string): void {

@@ -7,6 +7,7 @@ import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../
 import { OperationMix, USERS } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
 import { makeDeployScenario } from './deploy-scenario.js';
+import { makeFailingScenario } from './failing-scenario.js';
 import { makePartitionScenario } from './partition-scenario.js';
 import { makeProgressScenario } from './progress-scenario.js';
 import { type JudgeFault, type JudgeScenario, NOTICE_MS, nodesMaxOf, type Step, USERS_START_MS } from './steps.js';
@@ -31,12 +32,14 @@ export function profileOf(seed: number): string {
   if (seed % 16 === 15) return 'unlabelled';
   if (seed % 16 === 11) return 'large';
   if (seed % 32 === 18) return 'partition';
+  if (seed % 128 === 66) return 'failing';
   return ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
 }
 
 export function makeJudgeScenario(seed: number, profile = profileOf(seed)): JudgeScenario {
   if (profile === 'progress') return makeProgressScenario(seed);
   if (profile === 'partition') return makePartitionScenario(seed);
+  if (profile === 'failing') return makeFailingScenario(seed);
   if (profile === 'deploy') return makeDeployScenario(seed);
   if (profile === 'unlabelled') return { ...makeDeployScenario(seed), isUnlabelled: true };
   return makeSwarmScenario(seed, profile);

@@ -72,6 +72,8 @@ export type Step = { readonly at: number; readonly partOf?: string } & (
   | JudgeFault
   | Operation
   | { readonly kind: 'backup' }
+  /** The app publishes this many jobs that fail in every attempt, each to a channel of its own. */
+  | { readonly kind: 'failing-jobs'; readonly count: number }
 );
 
 export interface JudgeScenario {
@@ -90,6 +92,8 @@ export interface JudgeScenario {
   readonly hasMany: boolean;
   /** Set if the group's workers stay away until its work has filled the memory. */
   readonly whenFull?: WhenFull;
+  /** Set if there are failing jobs, which then wait this long for their first retry. */
+  readonly backoffMs?: number;
   /** For each worker, the only nodes that it asks. By default it asks all. */
   readonly nodesOfWorkers?: readonly (readonly number[])[];
   /** Two more users write through an outbox. */

@@ -11,7 +11,7 @@ export const LATE_MS = 12_000;
 /** docs/design/faults.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
 const STALL_MS = 4_000;
 /** Nodes that cannot reach each other order their writes by clocks that differ this much. */
-const SKEW_MS = 150;
+export const SKEW_MS = 150;
 /** A bound key follows its holder, and a key expires, within this time. */
 const FOLLOW_MS = 8_000;
 /** Users whom a fault has kept away are back within this time. */

@@ -146,6 +146,15 @@ export interface Job extends Period {
   readonly lostAt?: number | undefined;
 }
 
+/** A worker has got a job that always fails, and has reported the failure under this lease. */
+export interface FailedAttempt {
+  readonly channel: string;
+  readonly at: number;
+  readonly lease: WorkerLease;
+  /** The group's shortest wait after a failure. */
+  readonly backoffMs: number;
+}
+
 /** The bytes of history that a node reports. */
 export interface MemorySample {
   readonly node: string;
@@ -182,6 +191,7 @@ export class UserHistory {
   readonly reads: Read[] = [];
   readonly readings: ReaderRecord[] = [];
   readonly jobs: Job[] = [];
+  readonly failedAttempts: FailedAttempt[] = [];
   readonly outages: Outage[] = [];
   readonly rollbacks: Rollback[] = [];
   /** When a journal was damaged while `acks` nodes were down. That allows a gap, but no loss. */

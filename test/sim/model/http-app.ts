@@ -22,6 +22,7 @@ export interface GroupPlan {
   readonly match: string;
   readonly leaseMs: number;
   readonly whenFull: WhenFull;
+  readonly backoffMs?: number;
 }
 
 /** What a worker that renews its leases says about itself. */
@@ -39,7 +40,8 @@ export interface PatternApi {
   /** `not-found`: the group does not exist. */
   next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch | 'not-found'>): void;
   renew(batch: SeenBatch, done: Answered<'renewed' | 'lost'>): void;
-  acknowledge(receipt: string, done: Answered<true>): void;
+  /** `failed`: the indexes of the items that have failed. Only the simulator has such jobs. */
+  acknowledge(receipt: string, done: Answered<true>, failed: readonly number[]): void;
   hangUp(): void;
 }
 

@@ -1,6 +1,7 @@
 /** A worker with plain HTTP that crashes now and then. One that renews its leases also has long jobs, and loses answers. */
 import type { SeededRandom } from '../world-random.js';
-import { type Job, NEVER, type WorkerLease } from './history.js';
+import { isFailing } from './failing-jobs.js';
+import { NEVER, type UserHistory, type WorkerLease } from './history.js';
 import { type GroupPlan, type HttpApp, type ManyPorts, type SeenBatch, WAIT_MS } from './http-app.js';
 import { gapOf, record } from './seen-items.js';
 
@@ -17,7 +18,7 @@ export interface WorkerSetup {
   readonly ports: ManyPorts;
   readonly random: SeededRandom;
   readonly plan: GroupPlan;
-  readonly jobs: Job[];
+  readonly history: Pick<UserHistory, 'jobs' | 'failedAttempts'>;
   readonly renews: boolean;
   /** The worker no longer crashes, and ends its long job. */
   isCalm(): boolean;
@@ -64,11 +65,19 @@ export class HttpWorker {
   }
 
   #handle(batch: SeenBatch, askedAt: number, givenBy: string | undefined): void {
-    const { name, ports, jobs, renews } = this.#setup;
+    const { name, ports, plan, history, renews } = this.#setup;
     const from = ports.now();
     const lease: WorkerLease = { askedAt, givenBy, endsAt: askedAt + this.#leaseMs };
     for (const { channel, events } of batch.items)
       record(this.#app.readings, channel, events, { at: from, currentAt: askedAt - GROUP_STALE_MS, lease });
+    const failed = [...batch.items.keys()].filter((i) => isFailing(batch.items[i]!.channel));
+    for (const i of failed)
+      history.failedAttempts.push({
+        channel: batch.items[i]!.channel,
+        at: from,
+        lease,
+        backoffMs: plan.backoffMs ?? 0,
+      });
     const onAcknowledged = (_answer: true, _askedAt: number, finishedBy: string | undefined): void => {
       if (ports.now() < lease.endsAt) Object.assign(lease, { endsAt: NEVER, finishedAt: ports.now(), finishedBy });
       this.work();
@@ -77,8 +86,8 @@ export class HttpWorker {
       // the acknowledgement of a lost lease is confirmed too, but finishes nothing
       lease.endsAt = Math.min(lease.endsAt, lostAt ?? NEVER);
       for (const channel of new Set(batch.items.map((item) => item.channel)))
-        jobs.push({ worker: name, channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
-      this.#app.ask<true>((api, done) => api.acknowledge(batch.receipt, done), onAcknowledged);
+        history.jobs.push({ worker: name, channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
+      this.#app.ask<true>((api, done) => api.acknowledge(batch.receipt, done, failed), onAcknowledged);
     };
     if (!renews || !this.#happens(0.03)) return ports.after(this.#happens(0.3) ? 50 : 1, finish);
     const endPause = this.#app.beginPause();

@@ -6,7 +6,7 @@
 import type { WhenFull } from '../../../lib/wire/client/groups.js';
 import type { SeededRandom } from '../world-random.js';
 import type { ReaderRecord, UserHistory } from './history.js';
-import { HttpApp, type ManyPorts, type SeenPage, WAIT_MS } from './http-app.js';
+import { type GroupPlan, HttpApp, type ManyPorts, type SeenPage, WAIT_MS } from './http-app.js';
 import { HttpWorker, LEASE_MS } from './http-worker.js';
 import { activate, newReadings, record } from './seen-items.js';
 
@@ -15,6 +15,8 @@ export interface GroupHabits {
   /** The workers begin this long after the group exists. */
   readonly idleMs: number;
   readonly whenFull: WhenFull;
+  /** Set if the group also reads the channels of failing jobs, which then wait this long for a retry. */
+  readonly backoffMs?: number | undefined;
   /** For each worker, the numbers of the only nodes that it asks. By default it asks all. */
   readonly nodesOfWorkers?: readonly (readonly number[])[] | undefined;
 }
@@ -55,11 +57,16 @@ export class ManyReaders {
     this.#read(this.#newApp(this.#begin({ user, by: 'pattern' })), after, restarts);
   }
 
-  addGroup({ renews, idleMs, whenFull, nodesOfWorkers }: GroupHabits): void {
+  addGroup({ renews, idleMs, whenFull, backoffMs, nodesOfWorkers }: GroupHabits): void {
     const [ports, random] = [this.#ports, this.#random];
     const readings = this.#begin({ user: 'a group', by: 'group', refuses: whenFull === 'refuse' });
-    const plan = { match: this.#match, leaseMs: renews ? GROUP_LEASE_MS : LEASE_MS.fixed, whenFull };
-    const setup = { ports, random, plan, renews, jobs: this.#history.jobs, isCalm: () => this.#isCalm };
+    const plan: GroupPlan = {
+      match: this.#match,
+      leaseMs: renews ? GROUP_LEASE_MS : LEASE_MS.fixed,
+      whenFull,
+      ...(backoffMs !== undefined && { match: '*', backoffMs }),
+    };
+    const setup = { ports, random, plan, renews, history: this.#history, isCalm: () => this.#isCalm };
     const startWorkers = (): void => {
       for (const reading of readings) reading.beganAt = ports.now();
       for (let i = 0; i < WORKERS; i++)

@@ -80,6 +80,15 @@ class Story {
     return this;
   }
 
+  /** A worker gets the failing job at these times. The backoff is 30 s. */
+  fails(times: readonly number[], isInTime = true): this {
+    for (const at of times.map((time) => time * 1_000)) {
+      const lease = isInTime ? { endsAt: NEVER, finishedAt: at + 10 } : { endsAt: at + 4_000 };
+      this.history.failedAttempts.push({ channel: 'failing:1', at, lease, backoffMs: 30_000 });
+    }
+    return this;
+  }
+
   losesJournalsFrom(from: number, at: number): this {
     this.history.addRollback({ to: 'journals', lostFrom: from * 1_000, at: at * 1_000 });
     return this;
@@ -209,6 +218,7 @@ const whileDown = (nodes: string, ...got: string[]) =>
     .reads({ after: 'start' });
 /** It is answered so soon that only one owner can have stored it. */
 const job = () => story().write(1, 'publish', 'x', { returnedAt: 1_002 });
+const failing = () => story().write(1, 'publish', 'f', { channel: 'failing:1' });
 const deleted = () => one().write(2, 'delete', 'd', { target: 'x' });
 const cleared = () => one().write(2, 'clear', 'c');
 const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
@@ -730,6 +740,20 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'delivered-once',
     job().works(2, 3, 'a').away(4, 6, 'abc', 'down').works(9, 10, 'a'),
     job().works(2, 3, 'a').away(4, 6, 'abc', 'down').losesJournalsFrom(2.5, 5).works(9, 10, 'a'),
+  ],
+  [
+    'a failed job comes again before its backoff is over, unless its lease has expired',
+    'job-waits',
+    failing().fails([2, 31]),
+    failing().fails([2, 32]),
+    failing().fails([2, 6], false),
+  ],
+  ['a failing job is never tried', 'work-is-kept', failing(), failing().fails([2])],
+  [
+    'a healthy job waits behind a failing one',
+    'served-soon',
+    failing().fails([2]).write(3, 'publish', 'x').works(32, 33, 'a'),
+    failing().fails([2]).write(3, 'publish', 'x').works(4, 5, 'a'),
   ],
   ['overlapping faults lose a message', 'nothing-lost', two().overlapsUntil(20).read(3, 'history', 'y')],
   ['overlapping faults hide a message without a gap', 'no-silent-hole', two().overlapsUntil(20).reader(100, 'y')],

@@ -1,6 +1,7 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
 import { ChannelModel, edits, hasSameId, LATE_MS, messageIdOf, removalsFillAt } from './channel-model.js';
 import { Excused } from './excuses.js';
+import { judgeFailingJobs } from './failing-jobs.js';
 import { GapRules } from './gaps.js';
 import {
   describeRead,
@@ -79,6 +80,7 @@ class Judge {
     });
     this.#losses = new LossRules({ timeline: this.#timeline, gaps, excused, mayEvict });
     this.violations.push(...progress.ofWrites(), ...progress.ofUnreached(), ...this.#work.ofJobs());
+    this.violations.push(...judgeFailingJobs(history));
     for (const channel of this.#channels.values()) {
       for (const write of channel.all) this.#checkAnswer(channel, write);
       for (const reading of channel.readings) {

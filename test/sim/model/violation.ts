@@ -20,6 +20,7 @@ export const RULES = [
   'one-worker',
   'lease-is-kept',
   'work-is-kept',
+  'job-waits',
   'refusal-has-cause',
   'gap-has-cause',
   'rollback-is-noticed',
