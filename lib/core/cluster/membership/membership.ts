@@ -15,6 +15,7 @@ import { Gossip } from './gossip.js';
 import { gossipTargets } from './gossip-targets.js';
 import { LinkedPeers } from './linked-peers.js';
 import { LocalHealth } from './local-health.js';
+import { MissingLinks } from './missing-links.js';
 import { Neighbours } from './neighbours.js';
 import type { MembershipOptions, MembershipTiming } from './options.js';
 import { OwnRecord } from './own-record.js';
@@ -53,6 +54,8 @@ export class Membership {
   readonly #seedWatch: SeedWatch;
   readonly #founding: Founding;
   readonly #unmet: UnmetMembers;
+  /** Null without the option `meetsAll`. */
+  readonly #missingLinks: MissingLinks | null;
   readonly #tableSchedule: TableSchedule;
   /** The time of the last `#beginInput`, for callbacks that are not given the time. */
   #now = 0;
@@ -126,11 +129,9 @@ export class Membership {
       claimOf: (id) => this.#suspicions.claimOf(id),
     });
     this.#founding = new Founding(options, { ...parts, isAuthentic: (record) => this.#ownRecord.isAuthentic(record) });
-    this.#reconnector = new Reconnector(options, this.#view, {
-      random,
-      dial: (url) => ports.dial(url),
-      connect: (id, url) => ports.send(id, url, this.#suspicions.greeting(id)),
-    });
+    const connect = (id: NodeId, url: string) => ports.send(id, url, this.#suspicions.greeting(id));
+    this.#reconnector = new Reconnector(options, this.#view, { random, dial: (url) => ports.dial(url), connect });
+    this.#missingLinks = options.meetsAll ? new MissingLinks(this.#view, this.#links, connect) : null;
     this.#seedWatch = new SeedWatch(options.id, this.#view, {
       dial: (url) => ports.dial(url),
       absentSeeds: () => this.#reconnector.absentSeeds,
@@ -321,6 +322,7 @@ export class Membership {
     if (now >= this.#reaper.dueAt)
       this.#reaper.tick(now, this.#ports.isCutOff?.(now) ?? false, (id) => this.#ports.isMissed?.(id) ?? false);
     if (now >= this.#unmet.dueAt) this.#unmet.tick(now);
+    if (this.#missingLinks !== null && now >= this.#missingLinks.dueAt) this.#missingLinks.tick(now);
     if (now >= this.#gossip.dueAt) this.#gossip.flush(now);
     this.#endInput();
   }
@@ -344,6 +346,7 @@ export class Membership {
     this.#links.add(peer);
     const known = this.#view.get(peer);
     if (known) this.#unmet.onMet(known);
+    if (known) this.#missingLinks?.onLinkUp(known);
     const isKnownAlive = known?.live && !known.suspicion && known.record.generation === generation;
     if (!isKnownAlive) this.#send(peer, this.#suspicions.greeting(peer, generation));
     // A new node fetches the members over its first link, without waiting for digests to differ.
@@ -359,6 +362,7 @@ export class Membership {
     this.#links.delete(peer);
     this.#antiEntropy.onLinkDown(peer);
     const entry = this.#otherMember(peer);
+    if (entry) this.#missingLinks?.onLinkDown(entry, why, now);
     if (why === 'refused') {
       this.#prober.onRefused(peer);
       if (entry) this.#suspicions.onConnectionRefused(entry, now);
@@ -483,6 +487,7 @@ export class Membership {
           this.#seedWatch.dueAt,
           this.#reaper.dueAt,
           this.#unmet.dueAt,
+          this.#missingLinks?.dueAt ?? Number.POSITIVE_INFINITY,
         );
     if (!this.#hasViewChanged) return;
     this.#hasViewChanged = false;
@@ -512,6 +517,7 @@ export class Membership {
     this.#gossip.addRecord(record.id, now);
     const entry = known ?? this.#view.get(record.id);
     if (entry && isUnmet) this.#unmet.onHeardOf(entry, now);
+    if (known) this.#missingLinks?.onNewRecord(known, now);
     // the new record refutes the claim about the member, so stop passing that claim on
     if (!entry?.suspicion && entry?.state !== 'failed') this.#gossip.removeClaim(record.id);
   }

@@ -145,7 +145,10 @@ export interface MembershipOptions {
   readonly bootstrap?: boolean;
   /** `joining` for a node that must copy data before it may own slots, `alive` for the first node. */
   readonly state: 'joining' | 'alive';
-  /** The node connects to each new member at once, and gives it no slots until it has been reached (unmet-members.ts). */
+  /**
+   * The node connects to each new member at once, and gives it no slots until it has been reached (unmet-members.ts). It then keeps
+   * a link with it (missing-links.ts).
+   */
   readonly meetsAll?: boolean;
   readonly timing: MembershipTiming;
 }
