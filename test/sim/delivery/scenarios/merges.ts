@@ -169,6 +169,8 @@ export const MERGES: readonly ScriptedScenario[] = [
   {
     name: 'two logs have the same messages in different orders, and retention removed the beginning of each: readers get a gap, then the rest in the same order',
     scenario: setup('trimmed-logs', {
+      // with some seeds, the order in which the nodes meet hides the mutant that this scenario is for
+      seed: 4,
       nodes: 7,
       copies: 2,
       channels: CROSSING,

@@ -28,6 +28,7 @@ export interface ScriptedScenario {
 }
 
 export interface SetupOptions {
+  readonly seed?: number;
   readonly nodes?: number;
   readonly copies?: number;
   readonly acks?: number;
@@ -67,7 +68,7 @@ export const CLIENTS: readonly ClientPlan[] = [
 export function setup(name: string, options: SetupOptions): DeliveryScenario {
   const { nodes = 5, copies = 3, acks = 2, messages = 100_000, faultsEndAt = 8_000 } = options;
   return {
-    seed: 1,
+    seed: options.seed ?? 1,
     profile: name,
     nodes,
     slots: SLOTS,
