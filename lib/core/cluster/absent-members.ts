@@ -44,7 +44,7 @@ interface AbsenceParts {
   readonly ports: { warn?(text: string): void };
   readonly timers: Timers;
   readonly membership: Pick<Membership, 'self' | 'members' | 'recordOf' | 'isGone'>;
-  readonly memberMemory: Pick<MemberMemory, 'hasStoppedWithPreviousProcess'>;
+  readonly memberMemory: Pick<MemberMemory, 'hasStoppedWithPreviousProcess' | 'isRejoining'>;
   readonly network: Pick<PeerNetwork, 'isRefusing'>;
   readonly deploys: { hasHungUp(id: NodeId): boolean };
   readonly repairs: { isRepaired(id: NodeId): boolean };
@@ -105,14 +105,17 @@ export class AbsentMembers {
     const isSilent = to === 'suspect' || to === 'failed';
     const hasRestarted = to === 'joining' && from !== undefined && record.generation !== earlier?.record.generation;
     const isReturning = earlier !== undefined && earlier.state !== 'suspect' && to !== 'left';
-    if (!isSilent && !hasRestarted && !isReturning) return void this.#absences.delete(id);
     const { deploys, membership, memberMemory, network } = this.#parts;
+    // after a restart of all nodes, this process has only seen the others joining, but they have their values
+    const isRejoining = memberMemory.isRejoining(record);
+    if (!isSilent && !hasRestarted && !isReturning && !isRejoining) return void this.#absences.delete(id);
     const keepsEnd = earlier?.hasEnded === true && (!isSilent || earlier.state === 'suspect');
     const absence: Absence = {
       record,
       state: to,
       changedAt: now,
-      hasJoined: record.state !== 'joining' || (earlier?.hasJoined ?? (from === 'alive' || from === 'draining')),
+      hasJoined:
+        record.state !== 'joining' || isRejoining || (earlier?.hasJoined ?? (from === 'alive' || from === 'draining')),
       hasEnded: hasRestarted || keepsEnd || network.isRefusing(id),
       hasHungUp: deploys.hasHungUp(id),
       mayHaveStoppedLast: memberMemory.hasStoppedWithPreviousProcess(record) || earlier?.mayHaveStoppedLast === true,

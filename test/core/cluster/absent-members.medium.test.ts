@@ -61,6 +61,29 @@ for (const [[first, second], options, outcomes] of SPLITS) {
   });
 }
 
+for (const count of [2, 4, 9]) {
+  test(`${count} nodes that restart together, and are split while they join, grant no claims`, (t) => {
+    const cluster = new KeyedCluster(count, {}, { hasDisks: true });
+    const killed = cluster.live;
+    for (const node of killed) cluster.kill(node);
+    const nodes = killed.map((node) => cluster.restart(node));
+    const ends = [nodes[0]!, nodes.at(-1)!];
+    cluster.runUntil(() => nodes.every(({ core }) => core.membership.members().length === count), 5_000);
+    cluster.run(100);
+    t.true(nodes.every(({ core }) => core.membership.self.state === 'joining'));
+
+    cluster.isolate(...nodes.slice(count >> 1));
+    cluster.runUntil(() => ends.every(({ core }) => core.state === 'serving'), NOTICED_MS);
+    for (const waitMs of [0, NOTICED_MS]) {
+      cluster.run(waitMs);
+      for (const node of ends) t.notRegex(claim(cluster, node, `seat:${waitMs}`), /ok/);
+    }
+
+    cluster.rejoin();
+    t.is(claim(cluster, ends[0]!), 'ok');
+  });
+}
+
 for (const count of [2, 4]) {
   test(`halves of ${count} nodes accept sets, and their refused claims leave the key free`, (t) => {
     const cluster = new KeyedCluster(count);

@@ -64,6 +64,11 @@ export class MemberMemory {
     return countMachines(counted);
   }
 
+  /** Whether the member is joining again. This node may know that only from before its own restart. */
+  isRejoining({ id, state }: MemberRecord): boolean {
+    return state === 'joining' && this.#joined.has(id);
+  }
+
   /** The member's record, or the one from before its crash if it is rejoining. */
   #joinedRecordOf({ id, record }: Member): MemberRecord {
     return record.state === 'joining' ? (this.#joined.get(id) ?? record) : record;
