@@ -34,6 +34,11 @@ interface Absence {
   readonly hasHungUp: boolean;
   /** It fell silent as the other node of a pair. It may have found new peers too, so new nodes on this side prove nothing. */
   isOtherHalf: boolean;
+  /**
+   * It fell silent along with enough others to form a side. If those return, it may find new peers, and its side may have repaired
+   * the absence of this one. So its own repair proves nothing.
+   */
+  wasInOtherSide: boolean;
   /** This node was still joining, so only the repair of the absence shows that the member is not the other half of a pair. */
   readonly precedesJoin: boolean;
   /** It was stopped together with this node's previous process, and may have gone on to acknowledge writes alone. */
@@ -120,12 +125,20 @@ export class AbsentMembers {
       hasHungUp: deploys.hasHungUp(id),
       mayHaveStoppedLast: memberMemory.hasStoppedWithPreviousProcess(record) || earlier?.mayHaveStoppedLast === true,
       isOtherHalf: earlier?.isOtherHalf ?? false,
+      wasInOtherSide: isSilent && earlier?.wasInOtherSide === true,
       precedesJoin:
         isSilent && this.#areAbsencesRepaired && (earlier?.precedesJoin ?? membership.self.state === 'joining'),
     };
     this.#absences.set(id, absence);
     if (isSilent && absence.hasJoined && membership.self.state !== 'joining')
       absence.isOtherHalf ||= this.#presentCount === 1 && this.#holders.length === 1;
+    if (to === 'failed') this.#markOtherSide();
+  }
+
+  #markOtherSide(): void {
+    const isSilent = ({ state }: Absence): boolean => state === 'suspect' || state === 'failed';
+    const side = this.#holders.filter((absence) => isSilent(absence) && this.#mayBeRunning(absence));
+    if (side.length >= this.#holdersMin) for (const absence of side) absence.wasInOtherSide = true;
   }
 
   /** The member's address has refused a connection. It may fall silent afterwards, as that of a deleted container does. */
@@ -155,8 +168,10 @@ export class AbsentMembers {
     if (state === 'alive' || state === 'draining') return now - absence.changedAt >= this.#leaseMs;
     if (state === 'suspect' || state === 'joining') return false;
     if (membership.recordOf(record.id) === undefined || hasSuccessor(record, membership.members())) return true;
-    if (state === 'failed')
-      return !absence.mayHaveStoppedLast && !this.mayBeOtherHalf(record.id) && repairs.isRepaired(record.id);
+    if (state === 'failed') {
+      const mayBeRival = (absence.isOtherHalf || absence.wasInOtherSide) && this.#mayBeRunning(absence);
+      return !absence.mayHaveStoppedLast && !mayBeRival && repairs.isRepaired(record.id);
+    }
     if (!membership.isGone(record.id)) return false;
     // The old and the new nodes of a deploy may forget each other in a partition. The old ones then leave the claims to the new
     // ones, which grant them if they have seen their links close, or outnumber a single old node.

@@ -61,6 +61,20 @@ for (const [[first, second], options, outcomes] of SPLITS) {
   });
 }
 
+test('a half that swaps a node with the other after minutes grants no claims, although the absent two did not fail together', (t) => {
+  const cluster = new KeyedCluster(4);
+  const [a, b, c, d] = cluster.nodes as [TestNode, TestNode, TestNode, TestNode];
+  split(cluster, [b, c]);
+  skip(cluster, 3 * MINUTE_MS);
+  cluster.heal();
+  cluster.isolate(c, d);
+  cluster.run(NOTICED_MS);
+  for (const node of [a, b]) t.is(claim(cluster, node), 'unavailable');
+
+  cluster.rejoin();
+  t.is(claim(cluster, a), 'ok');
+});
+
 for (const count of [2, 4, 9]) {
   test(`${count} nodes that restart together, and are split while they join, grant no claims`, (t) => {
     const cluster = new KeyedCluster(count, {}, { hasDisks: true });
