@@ -221,14 +221,14 @@ export const LIMITS = {
   groupNameBytesMax: 100,
   /** Channels that a group may name instead of a pattern. */
   groupChannelsMax: 100,
-  /** Batches of a group that are leased to workers at the same time. */
-  groupLeasesMax: 500,
   /** By default, a message becomes a dead letter after it has been delivered this often without being acknowledged. */
   groupTriesMax: 5,
   /** The highest `attempts` that a group may set. */
   groupAttemptsMax: 100,
   /** The longest wait between two attempts. */
   groupBackoffMsMax: 86_400_000,
+  /** The longest `delay` of a group. */
+  groupDelayMsMax: 30 * 86_400_000,
   /** Slots and logs in one `offer`, `ask` or `inventory` (wire/peer/replication.ts). */
   digestItemsMax: 65_536,
 

@@ -44,12 +44,12 @@ export const TIMEOUTS = {
   // groups
   /**
    * A node answers a call about a group within this time, with a result or an error. A worker's long poll may last
-   * longer, provided that the group's owner keeps responding.
+   * longer, provided that the owners keep responding.
    */
   groupCallMs: 9_000,
   /**
-   * Like `groupCallMs`, for the renewal of a lease. It is below `suspectMs`, so that a worker can tell whether the
-   * group's owner is silent or the node that it has called.
+   * Like `groupCallMs`, for the renewal of a lease. It is below `suspectMs`, so that a worker can tell whether an
+   * owner of its jobs is silent or the node that it has called.
    */
   renewalMs: 1_000,
 

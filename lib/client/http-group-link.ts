@@ -2,10 +2,12 @@
 
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { type ErrorBody, HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
+import { remember } from '../base/remember.js';
 import { ceilingMs } from '../base/retry.js';
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { GroupLink, NextFields } from '../reader/group-link.js';
-import type { GroupBatch, GroupDefinition } from '../wire/client/groups.js';
+import { FIRST_TRY_HEADER, GROUP_PREFIX, type GroupBatch, type GroupDefinition } from '../wire/client/groups.js';
 import type { WireMessage } from '../wire/messages.js';
 import { HEDGE_MS, hedged } from './transports/hedged.js';
 import { decodeData } from './transports/json.js';
@@ -14,29 +16,39 @@ const SILENT = 'timeout';
 /** A renewal without outcomes is hedged sooner than other calls, because it is cheap and its lease is running out. */
 const RENEWAL_HEDGE_MS = 400;
 
-/** Loaded by the first `put`, because pages that import this entry without a bundler cannot load Node's modules. */
+/** Loaded by the first call, because pages that import this entry without a bundler cannot load Node's modules. */
 let runtime: typeof import('./worker-runtime.js');
+
+interface CallOptions {
+  readonly waitMs?: number;
+  readonly signal?: AbortSignal;
+  readonly isFirst?: boolean;
+  /** The call goes to the owner of this channel if possible. */
+  readonly channel?: string | undefined;
+}
 
 export class HttpGroupLink implements GroupLink {
   readonly #path: string;
   readonly #urls: readonly string[];
-  readonly #owner: () => string | undefined;
+  readonly #ownerOf: (channel: string) => string | undefined;
+  /** The group's workers ask the owner of this channel for batches, which spreads different groups over the nodes. */
+  readonly #home: string;
   readonly #headers: Record<string, string>;
   /** The nodes at which a call has failed, and when. */
   readonly #failedAt = new Map<string, number>();
   /** The number of consecutive timeouts for each action. Each one doubles the next timeout, because the network may just be slow. */
   readonly #silences = new Map<string, number>();
 
-  /** `owner` returns the address of the group's owner, which is preferred because it saves a hop. */
   constructor(
     group: string,
     urls: readonly string[],
-    owner: () => string | undefined,
+    ownerOf: (channel: string) => string | undefined,
     headers: Record<string, string>,
   ) {
     this.#path = `/v1/groups/${encodeURIComponent(group)}`;
     this.#urls = urls;
-    this.#owner = owner;
+    this.#ownerOf = ownerOf;
+    this.#home = GROUP_PREFIX + group;
     this.#headers = headers;
   }
 
@@ -44,13 +56,12 @@ export class HttpGroupLink implements GroupLink {
     return runtime.handlerScope;
   }
 
-  async put(settings: object): Promise<GroupDefinition> {
-    runtime ??= await import('./worker-runtime.js');
+  put(settings: object): Promise<GroupDefinition> {
     return this.#call('', settings);
   }
 
-  async next(fields: NextFields, signal: AbortSignal): Promise<GroupBatch> {
-    const batch = await this.#call<GroupBatch>('/next', fields, 1_000 * fields.wait, signal);
+  async next(fields: NextFields, signal: AbortSignal, isFirst = false): Promise<GroupBatch> {
+    const batch = await this.#call<GroupBatch>('/next', fields, { waitMs: 1_000 * fields.wait, signal, isFirst });
     return { ...batch, messages: batch.messages.map(decodeData<WireMessage>) };
   }
 
@@ -58,8 +69,8 @@ export class HttpGroupLink implements GroupLink {
     return this.#call('/renew', request);
   }
 
-  ack(request: object): Promise<unknown> {
-    return this.#call('/ack', request);
+  ack(request: object, channel?: string): Promise<unknown> {
+    return this.#call('/ack', request, { channel });
   }
 
   standBy(receipt: string, everyMs: number, forMs: number): void {
@@ -68,22 +79,33 @@ export class HttpGroupLink implements GroupLink {
   }
 
   /** The node that has failed most recently comes last. */
-  #nodes(): string[] {
+  #nodes(channel = this.#home): string[] {
     const failedAt = this.#failedAt;
-    const owner = this.#owner();
-    const urls = new Set(owner === undefined ? this.#urls : [owner, ...this.#urls]);
-    for (const url of failedAt.keys()) if (!urls.has(url)) failedAt.delete(url);
-    return [...urls].sort((a, b) => (failedAt.get(a) ?? 0) - (failedAt.get(b) ?? 0));
+    const home = this.#ownerOf(this.#home);
+    // if that node has failed, the addresses in the table may all be out of this worker's reach
+    const owners = home === undefined ? [] : failedAt.has(home) ? [home] : [this.#ownerOf(channel) ?? home, home];
+    return [...new Set([...owners, ...this.#urls])].sort((a, b) => (failedAt.get(a) ?? 0) - (failedAt.get(b) ?? 0));
   }
 
-  async #call<T>(action: string, fields: object, waitMs = 0, signal?: AbortSignal): Promise<T> {
-    const url = this.#nodes()[0]!;
+  async #call<T>(
+    action: string,
+    fields: object,
+    { waitMs = 0, signal, isFirst, channel }: CallOptions = {},
+  ): Promise<T> {
+    runtime ??= await import('./worker-runtime.js');
+    const url = this.#nodes(channel)[0]!;
     const silences = this.#silences.get(action) ?? 0;
     const timeout = waitMs + ceilingMs(TIMEOUTS.suspectMs, TIMEOUTS.queryMs, silences);
     const headers = action === '' ? { ...this.#headers, prefer: 'return=minimal' } : this.#headers;
     const options = { method: action === '' ? 'PUT' : 'POST', headers, timeout, signal };
+    const firstOptions = isFirst ? { ...options, headers: { ...headers, [FIRST_TRY_HEADER]: '1' } } : options;
     const attempt = (lost: AbortSignal, isRepeat: boolean) =>
-      send(url + this.#path + action, options, isRepeat && waitMs > 0 ? { ...fields, wait: 0 } : fields, lost);
+      send(
+        url + this.#path + action,
+        isRepeat ? options : firstOptions,
+        isRepeat && waitMs > 0 ? { ...fields, wait: 0 } : fields,
+        lost,
+      );
     const delayMs = action === '/renew' && !('done' in fields) ? RENEWAL_HEDGE_MS : HEDGE_MS;
     try {
       const { status, body } = await hedged(attempt, { delayMs, waitMs });
@@ -108,22 +130,21 @@ export class HttpGroupLink implements GroupLink {
           ? `timeout at ${url}: that node, or another that the group needs, is slow or unreachable`
           : `no node answers at ${url}: ${message || code}`;
       const error = thrown instanceof HalodError ? thrown : new HalodError('unavailable', reason);
-      if (error.retry) this.#failedAt.set(url, performance.now());
+      if (error.retry) remember(this.#failedAt, url, performance.now(), LIMITS.membersMax);
       throw error;
     }
   }
 }
 
 /** Resolves when the answer begins. Uses `node:http`, because `fetch` would take a third of a worker's time. */
-async function send(
+function send(
   url: string,
   options: RequestOptions,
   fields: object,
   lost: AbortSignal,
 ): Promise<{ status: number; body: Promise<string> }> {
-  const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http');
   return new Promise((resolve, reject) => {
-    const call = request(url, options, (response) => {
+    const call = runtime.requestFor(url)(url, options, (response) => {
       const body = textOf(call, response);
       // the body of an attempt that has lost is never awaited
       body.catch(() => {});

@@ -2,13 +2,7 @@
 
 import { Consumer } from '../reader/consumer.js';
 import type { ReceivedFrom } from '../wire/channel-types.js';
-import {
-  type ConsumeOptions,
-  GROUP_PREFIX,
-  type GroupChannels,
-  type MessageOnlyHandler,
-  type WorkHandler,
-} from '../wire/client/groups.js';
+import type { ConsumeOptions, GroupChannels, MessageOnlyHandler, WorkHandler } from '../wire/client/groups.js';
 import { HttpGroupLink } from './http-group-link.js';
 import { NODE } from './node-platform.js';
 import { checkUrls, type PublisherOptions } from './options.js';
@@ -53,7 +47,7 @@ export class ServerPublisher extends Publisher {
     handler: WorkHandler<ReceivedFrom<R, D>> | MessageOnlyHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
-    const link = new HttpGroupLink(name, this.#urls, () => this.ownerOf(GROUP_PREFIX + name), this.#headers);
+    const link = new HttpGroupLink(name, this.#urls, (channel) => this.ownerOf(channel), this.#headers);
     return new Consumer(name, link, reads, handler, options, this.#consumers);
   }
 

@@ -3,9 +3,15 @@
  * while a handler blocks the event loop. Without it, a worker with a long CPU-bound job would look dead.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { request as overHttp } from 'node:http';
+import { request as overHttps } from 'node:https';
 import { Worker } from 'node:worker_threads';
 
 export const handlerScope = new AsyncLocalStorage<object>();
+
+export function requestFor(url: string): typeof overHttp {
+  return url.startsWith('https:') ? overHttps : overHttp;
+}
 
 /** Instructs the thread to renew a lease. It replaces any earlier order for the same receipt, and a `forMs` of 0 cancels it. */
 export interface StandbyOrder {
@@ -17,12 +23,18 @@ export interface StandbyOrder {
   readonly forMs: number;
 }
 
+/** A fifth of the time after which the shortest lease is renewed. */
+const REST_MS = 100;
+
 /** The thread's code is a string, because an app's bundler would not include a separate file. */
 const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
   // loading fetch takes long on a busy machine, and must not use up the time for the first renewal
   fetch('data:,').catch(() => {});
   const timers = new Map();
+  const never = new Int32Array(new SharedArrayBuffer(4));
   parentPort.on('message', ([{ receipt, urls, headers, everyMs, forMs }, orderedAt]) => {
+    // a thread that has caught up rests while orders pile up, which is cheaper than being woken twice for each batch
+    if (Math.abs(Date.now() - orderedAt) <= 2) Atomics.wait(never, 0, 0, ${REST_MS});
     clearTimeout(timers.get(receipt));
     if (forMs === 0) return timers.delete(receipt);
     const endsAt = performance.now() + forMs;
@@ -42,7 +54,7 @@ const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
       }, Math.max(0, waitMs));
       timers.set(receipt, timer);
     };
-    // the first order has waited for the start of this thread
+    // the order may have waited for the start of this thread, or for its rest
     renewAfter(everyMs - Math.max(0, Date.now() - orderedAt), 0);
   });
 });`;

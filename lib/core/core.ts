@@ -24,16 +24,10 @@ import type { ChannelLocation, ClusterInfo } from './cluster/cluster-info.js';
 import type { Home } from './cluster/directory.js';
 import { type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
 import type { HistoryQueries } from './delivery/history/history-queries.js';
-import type {
-  Acknowledgement,
-  BatchRenewal,
-  GroupChange,
-  GroupStatus,
-  WorkBatch,
-  WorkerTerms,
-} from './features/groups/calls.js';
+import type { Acknowledgement, BatchRenewal, GroupChange, GroupStatus } from './features/groups/calls.js';
 import type { RetriedPage } from './features/groups/dead-letter-retry.js';
-import type { GroupSettings } from './features/groups/storage.js';
+import type { WorkBatch, WorkerTerms } from './features/groups/fetch.js';
+import type { GroupSettings } from './features/groups/settings.js';
 import type { PatternStatePage } from './features/patterns/questions.js';
 import type { PatternPage, PatternQuery } from './features/patterns/reads.js';
 import type { EventQueue } from './features/presence/event-queue.js';
@@ -43,7 +37,6 @@ import type { CoreOptions } from './host/options.js';
 import type { NodePorts, NodeState } from './host/ports.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './log/append.js';
 import type { JournalDamage, Restored } from './log/ports.js';
-import { LONE_WITH_DISK_MS } from './log/storage/lone-period.js';
 import { Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
 import { Contradiction, InvariantBroken, JournalError } from './runtime/errors.js';
@@ -161,7 +154,7 @@ export class Core {
     // history from disk shows that the cluster began before this process, at an unknown time (0)
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     this.#parts.patterns.onRestored();
-    this.#parts.recheckRequests.onRestored();
+    this.#parts.groups.onHoldsChanged();
     if (hadPeers) this.#parts.repairs.onRestart();
     return restored;
   }
@@ -172,7 +165,6 @@ export class Core {
     this.#parts.clock.followWallClock(now);
     this.#parts.clock.lowerBeganAt(this.#parts.clock.at(now));
     this.#parts.loneStart.start(this.clock.beganAt, now);
-    if (this.#parts.ports.journal) this.#parts.timers.after(LONE_WITH_DISK_MS, () => this.channels.store.lone.end());
     this.membership.start(now);
     this.#parts.lifecycle.start(now);
     this.#adoptTable(now);
@@ -210,11 +202,12 @@ export class Core {
   /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
   stop(): void {
     this.#isStopped = true;
-    const { channels, publishRouter, patterns, timers, loneStart } = this.#parts;
+    const { channels, publishRouter, patterns, groupCalls, timers, loneStart } = this.#parts;
     loneStart.stop();
     channels.expirePublishes();
     publishRouter.expireAll();
     patterns.reads.failAll();
+    groupCalls.stop();
     this.slices.stop();
     timers.expireDeadlines();
   }
@@ -225,6 +218,7 @@ export class Core {
     // parts that send something from here on need not request a flush, because it is sent below
     this.#flushRequested = true;
     this.#parts.patterns.scans.beforeFlush(now);
+    this.#parts.groups.flush();
     // Flushing the channels may give them new work, whose messages should go into the same frames. After three passes
     // the rest waits for the next flush.
     for (let pass = 0; pass < 3 && this.channels.needsFlush(now); pass++) this.channels.flush(now);
@@ -242,7 +236,7 @@ export class Core {
     this.#parts.network.flush('all');
     this.slices.run(now);
     if (this.#planChanged) this.#onPlanChange(now);
-    if (this.channels.needsFlush(now) || this.#ownershipChanged) this.#requestFlush();
+    if (this.channels.needsFlush(now) || this.#ownershipChanged || this.#parts.groups.hasChanged) this.#requestFlush();
     this.#wakeAt = this.#parts.timers.nextAt;
   }
 
@@ -258,7 +252,7 @@ export class Core {
     this.#parts.network.onLinkUp(peer, now, wasRecentlyCutOff);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
-    this.#parts.groupHolds.spread.onLinkUp(peer);
+    this.#parts.holdSpread.onLinkUp(peer);
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
     this.#parts.deploys.onLinkUp(peer);
     this.membership.onLinkUp(peer, generation, now, dialled);
@@ -542,6 +536,7 @@ export class Core {
   #onViewChange(now: number): void {
     this.#viewChanged = false;
     this.#parts.deploys.onViewChange(now);
+    this.#parts.groups.migration.onViewChange();
     if (!this.membership.isTableOutdated) {
       if (this.#haveJoinersChanged()) this.#adoptTable(now);
       else this.placement.planNext();
@@ -590,7 +585,8 @@ export class Core {
     this.#parts.repairs.onTable();
     this.#parts.notes.onTable();
     this.#parts.patterns.onTable();
-    this.#parts.groups.dropOutdated();
+    this.#parts.groups.onTable();
+    this.#parts.groupCalls.forgetOffers();
     this.#parts.sessionMoves.rescan();
     this.sessions.updateFallbacks(now);
   }
@@ -610,6 +606,7 @@ export class Core {
     [this.#tableChanged, this.#newlyServed, this.#becameReadable] = [false, [], false];
     if (tableChanged) this.#parts.presence.onTable(now);
     else if (served.length > 0) this.#parts.presence.onServed(served, now);
+    this.#parts.groups.onServed(served);
     this.#parts.feeds.recheck(now);
     this.#parts.earlyInterests.recheck();
   }

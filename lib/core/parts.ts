@@ -21,7 +21,7 @@ import { AbsentMembers } from './cluster/absent-members.js';
 import { ClusterClock } from './cluster/clock.js';
 import { Directory } from './cluster/directory.js';
 import { LoneStart } from './cluster/lone-start.js';
-import { newcomerVersion } from './cluster/membership/deployment-label.js';
+import { newcomerVersion, runsFirstRelease } from './cluster/membership/deployment-label.js';
 import { Membership } from './cluster/membership/membership.js';
 import { MemberMemory } from './cluster/membership/memory.js';
 import { leaseMsOf } from './cluster/membership/options.js';
@@ -42,8 +42,7 @@ import { PublishRouter } from './delivery/routing/publish-router.js';
 import { Deploys } from './deploys.js';
 import { GroupCalls } from './features/groups/calls.js';
 import { Groups } from './features/groups/groups.js';
-import { GroupHolds } from './features/groups/holds.js';
-import { RecheckRequests } from './features/groups/recheck-requests.js';
+import { HoldSpread } from './features/groups/hold-spread.js';
 import { Patterns } from './features/patterns/patterns.js';
 import { ChannelPresence } from './features/presence/presence.js';
 import type { CoreCallbacks } from './host/base-parts.js';
@@ -101,9 +100,8 @@ export class Parts implements DeliveryParts {
   readonly surveys: Surveys;
   readonly patterns: Patterns;
   readonly groups: Groups;
-  readonly groupHolds: GroupHolds;
+  readonly holdSpread: HoldSpread;
   readonly groupCalls: GroupCalls;
-  readonly recheckRequests: RecheckRequests;
   readonly loneStart: LoneStart;
   readonly deploys: Deploys;
   readonly lifecycle: Lifecycle;
@@ -168,10 +166,9 @@ export class Parts implements DeliveryParts {
     this.sessionMoves = new SessionMoves(this);
     this.surveys = new Surveys(this);
     this.patterns = new Patterns(this);
-    this.groupHolds = new GroupHolds(this);
-    this.groups = new Groups(this, this.patterns.reads);
-    this.groupCalls = new GroupCalls(this, this.patterns);
-    this.recheckRequests = new RecheckRequests(this);
+    this.holdSpread = new HoldSpread(this);
+    this.groups = new Groups(this);
+    this.groupCalls = new GroupCalls(this);
     this.deploys = new Deploys(this, isFirstNode);
     this.lifecycle = new Lifecycle(this, isFirstNode);
     this.reachability = new Reachability(this);
@@ -234,6 +231,10 @@ export class Parts implements DeliveryParts {
       forgottenSilentSince: (time) => this.deploys.forgottenSilentSince(time),
       claimDoubt: (now) => this.absentMembers.claimDoubt(now),
       repairs: () => this.repairs,
+      runsFirstRelease: (peer) => {
+        const member = this.membership.get(peer);
+        return member !== undefined && runsFirstRelease(member.record);
+      },
       hasAbsentSeed: () => this.membership.hasAbsentSeed,
       onWithdrawalEnded: (now) => this.membership.refuteAll(now),
       incarnation: () => this.membership.self.incarnation,

@@ -24,7 +24,7 @@ export class PeerInbox {
     const type = message[0] as number;
     if (type < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
     if (type < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
-    if (type >= HOLDS_FROM) return this.#parts.groupHolds.spread.onMessage(from, decodeHolds(message));
+    if (type >= HOLDS_FROM) return this.#parts.holdSpread.onMessage(from, decodeHolds(message));
     if (type >= PATTERNS_FROM) return this.#parts.patterns.onMessage(from, decodePattern(message));
     if (type >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
     if (type >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message));
@@ -106,7 +106,8 @@ export class PeerInbox {
     this.#parts.requests.onPeerEvent(peer, event, now);
     this.#parts.handover.onPeerReset(peer);
     this.#parts.groups.onPeerReset(peer);
-    this.#parts.groupHolds.spread.onPeerReset(peer);
+    this.#parts.groupCalls.onPeerReset(peer);
+    this.#parts.holdSpread.onPeerReset(peer);
     this.#parts.notes.sendAgain([peer]);
     this.#parts.patterns.onPeerEvent(peer, event);
     this.#parts.balance.onReport(peer, undefined); // discards the peer's last report

@@ -24,7 +24,18 @@ import type { GroupLink, NextFields } from './group-link.js';
 import { HandlerPool } from './handler-pool.js';
 import { LeasedBatch, type LeasedBatchPorts } from './leased-batch.js';
 
-const OPTIONS = ['concurrency', 'timeout', 'whenFull', 'attempts', 'backoff', 'lease', 'limit', 'onGap', 'onError'];
+const OPTIONS = [
+  'concurrency',
+  'timeout',
+  'whenFull',
+  'attempts',
+  'backoff',
+  'delay',
+  'lease',
+  'limit',
+  'onGap',
+  'onError',
+];
 const DEFAULTS = { limit: 100, leaseS: 8, timeoutS: 600 } as const;
 /** The long poll for a batch is short, because a stalled node is noticed only when the poll is overdue. */
 const BATCH_WAIT_S = 2;
@@ -72,6 +83,8 @@ export class Consumer {
   /** A group that has to be created begins at this time: the start of the worker, or before the last call that found the group. */
   #newGroupBeginsAt = performance.now();
   #isClosing = false;
+  /** The id of the last call for a batch, unless that has come back empty. */
+  #idInDoubt = '';
   /** The callbacks that wake the pending calls of `#until`. */
   readonly #waiters: (() => void)[] = [];
 
@@ -137,10 +150,10 @@ export class Consumer {
   }
 
   #create(reads: GroupChannels): Promise<GroupDefinition> {
-    const { lease, whenFull, attempts, backoff } = this.#options;
+    const { lease, whenFull, attempts, backoff, delay } = this.#options;
     return this.#retry(() => {
       const lookback = secondsSince(this.#newGroupBeginsAt);
-      return this.#notingGroup(this.#link.put({ lease, whenFull, attempts, backoff, lookback, ...reads }));
+      return this.#notingGroup(this.#link.put({ lease, whenFull, attempts, backoff, delay, lookback, ...reads }));
     });
   }
 
@@ -199,7 +212,11 @@ export class Consumer {
   /** `close` may abort a poll whose batch is on its way. The same id fetches that batch again, so that it can be returned. */
   async #poll(fields: NextFields): Promise<GroupBatch> {
     try {
-      return await this.#notingGroup(this.#link.next(fields, this.#abort.signal));
+      const isFirst = fields.id !== this.#idInDoubt;
+      this.#idInDoubt = fields.id;
+      const batch = await this.#notingGroup(this.#link.next(fields, this.#abort.signal, isFirst));
+      if (batch.attempts === undefined) this.#idInDoubt = '';
+      return batch;
     } catch (error) {
       if (!this.#abort.signal.aborted) throw error;
       return this.#link.next({ ...fields, wait: 0 }, AbortSignal.timeout(RECOVER_BATCH_MS));

@@ -10,8 +10,8 @@ import type { GroupLink } from './group-link.js';
 const RENEW_SHARE = 0.25;
 const RETRY_MS = 200;
 /**
- * The time within which a group's silent owner is replaced. A worker may keep its batch this much longer, because no
- * other worker gets messages meanwhile, and the new owner restarts the leases.
+ * The time within which a silent owner is replaced. A worker may keep its batch this much longer, because no
+ * other worker gets its messages meanwhile, and the new owner restarts the leases.
  */
 const FAILOVER_MS = 10_000;
 
@@ -118,7 +118,10 @@ export class LeasedBatch {
       this.#standBy(0);
       onEnded(this, this.#loss === null ? error : undefined);
     };
-    retry(() => link.ack(request), this.#heldUntil + FAILOVER_MS).then(() => end(), end);
+    retry(() => link.ack(request, this.content.messages[0]?.channel), this.#heldUntil + FAILOVER_MS).then(
+      () => end(),
+      end,
+    );
   }
 
   #standBy(forMs: number): void {

@@ -12,7 +12,7 @@ const C2 = 0x1b873593 | 0;
 const REPLACEMENT = 0xfffd;
 
 /** The body step of MurmurHash3: one little-endian block of four bytes. */
-function mixBlock(hash: number, block: number): number {
+export function mixBlock(hash: number, block: number): number {
   const scrambled = Math.imul(block, C1);
   const mixed = hash ^ Math.imul((scrambled << 15) | (scrambled >>> 17), C2);
   return (Math.imul((mixed << 13) | (mixed >>> 19), 5) + 0xe6546b64) | 0;
@@ -87,7 +87,7 @@ export function hash32OfBytes(bytes: Uint8Array, start: number, length: number, 
 }
 
 /** `tail`: the bytes after the last whole block; 0 if there are none. */
-function finish(hash: number, tail: number, length: number): number {
+export function finish(hash: number, tail: number, length: number): number {
   const scrambled = Math.imul(tail, C1);
   return mix32(hash ^ Math.imul((scrambled << 15) | (scrambled >>> 17), C2) ^ length) >>> 0;
 }

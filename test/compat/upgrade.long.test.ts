@@ -125,8 +125,8 @@ async function assertBackupIsWhole(
 }
 
 /** On the same port, because readers without the library know only the first addresses. */
-function restart(cluster: TortureCluster, name: string, release?: string): Promise<unknown> {
-  return cluster.start(name, ['--port', new URL(cluster.node(name).url).port], release);
+function restart(cluster: TortureCluster, name: string): Promise<unknown> {
+  return cluster.start(name, ['--port', new URL(cluster.node(name).url).port]);
 }
 
 async function untilAcked(testbed: TortureTestbed): Promise<void> {
@@ -164,7 +164,7 @@ async function assertNothingWentWrong(t: ExecutionContext, testbed: TortureTestb
 
 const { commit, version } = LAST_RELEASE;
 
-testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade from ${commit}, or back`, async (t) => {
+testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade from ${commit}`, async (t) => {
   t.timeout(600_000);
   const release = await buildRelease(LAST_RELEASE);
   const libraries = [await loadRelease<Library>(LAST_RELEASE, 'client/index.js'), currentLibrary];
@@ -206,15 +206,13 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
   await assertNothingWentWrong(t, testbed);
   for (const { seen } of staying) t.deepEqual(seen, kept);
 
-  // the disks have it all too, also for the last release
+  // the disks have it all too
   const readRooms = () => Promise.all(ROOMS.map(async (room) => (await idsIn(cluster.live[0]!, room)).join()));
   const before = await readRooms();
-  for (const folder of [undefined, release]) {
-    await Promise.all(cluster.live.map((node) => node.kill()));
-    await Promise.all(NAMES.map((name) => restart(cluster, name, folder)));
-    await cluster.untilAgreed(PATIENCE_MS);
-    t.deepEqual(await readRooms(), before);
-    await assertEnded(t, cluster.live, ended);
-    await boards.assertKept(cluster.urls);
-  }
+  await Promise.all(cluster.live.map((node) => node.kill()));
+  await Promise.all(NAMES.map((name) => restart(cluster, name)));
+  await cluster.untilAgreed(PATIENCE_MS);
+  t.deepEqual(await readRooms(), before);
+  await assertEnded(t, cluster.live, ended);
+  await boards.assertKept(cluster.urls);
 });

@@ -101,7 +101,7 @@ test('a true single node reports the loss to patterns and workers', (t) => {
   const { cluster, place } = restartFirst(1, 'crash');
   t.is(cluster.read('order:*', place).items[0]?.gap, 'unknown');
   t.throws(() => restartFirst(1, 'crash').cluster.next(), { code: 'not-found' });
-  const renewal = { receipt: 'r', keep: [0] };
+  const renewal = { receipt: 'r.1' };
   const renew = () =>
     restartFirst(1, 'crash').cluster.call((core, answer, now) => core.renewLease('work', renewal, answer, now));
   t.throws(renew, { code: 'not-found' });

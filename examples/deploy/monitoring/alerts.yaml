@@ -193,7 +193,8 @@ groups:
         annotations:
           summary: "The waiting work of the group {{ $labels.group }} nearly fills its memory"
           description: >-
-            Soon jobs may be lost, or publishers refused. Add workers, slow the publishers, or raise --history-memory.
+            Soon its publishers are refused. Add workers, run or delete its dead letters, or raise --history-memory. If the
+            group is no longer used, delete it.
 
       - alert: HalodGroupBehind
         expr: max by (job, group) (halod_group_lag) > 500

@@ -124,7 +124,7 @@ class Halod:
         **settings: Any,
     ) -> None:
         """Creates the group, and works for it until `stop` is set. `settings`: `match` or `channels`, `lease`,
-        `attempts`, and `backoff`, the seconds before the first retry.
+        `attempts`, `backoff` (the seconds before the first retry) and `delay` (the seconds from a publish to its job).
 
         A message is acknowledged when `handler` returns. Without `on_error` and `on_gap`, errors and gaps are logged.
         """

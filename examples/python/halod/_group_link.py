@@ -13,7 +13,7 @@ from ._retries import Backoff, logger
 
 # A worker leaves a node that is this late with an answer. From the third silence in a row, the time doubles.
 _WORK_ANSWER_S = 2
-# While a group's owner is silent, its leases do not run out. Another node takes over within this time.
+# While a job's owner is silent, its leases do not run out. Another node takes over within this time.
 FAILOVER_S = 10
 # A node counts `lookback` from a request's arrival, so a worker that recreates its group adds this much for the way.
 _TRANSIT_S = 2
@@ -28,6 +28,8 @@ class GroupLink:
     def __init__(self, nodes: Nodes, name: str, report: Callable[[Exception], object]) -> None:
         self._nodes, self._path, self._report = nodes, f"/v1/groups/{quote(name, safe='')}", report
         self._silences: dict[str, int] = {}
+        # the id of the last call for a batch, unless that has come back empty
+        self._id_in_doubt = ""
         # a new group begins at this time: the start of the worker, or before the last call that found the group
         self._new_group_begins_at = time.monotonic()
 
@@ -36,11 +38,19 @@ class GroupLink:
         if silences and "wait" in body:
             body = {**body, "wait": 0}
         timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2 ** max(0, silences - 2), FAILOVER_S)
-        began_at, fields = time.monotonic(), body
+        began_at, fields, headers = time.monotonic(), body, {}
         if not action:
             fields = {**body, "lookback": began_at - self._new_group_begins_at}
+            # a worker does not need its group's lag, which takes long to count
+            headers["Prefer"] = "return=minimal"
+        elif action == "/next" and body["id"] != self._id_in_doubt:
+            # the node need not look for the batch of an earlier call
+            headers["Halod-First-Try"], self._id_in_doubt = "1", body["id"]
         try:
-            answer = complete(self._nodes.call("POST" if action else "PUT", url + self._path + action, timeout, fields))
+            method = "POST" if action else "PUT"
+            answer = complete(self._nodes.call(method, url + self._path + action, timeout, fields, headers=headers))
+            if action == "/next" and "attempts" not in answer:
+                self._id_in_doubt = ""
             self._silences[action] = 0
             if action in ("", "/next"):
                 self._new_group_begins_at = began_at - _TRANSIT_S

@@ -44,16 +44,23 @@ class Nodes:
 
     async def request(self, method: str, url: str, timeout: float, body: object = None) -> Request:
         headers = dict(_HEADERS)
-        if method == "PUT":
-            # a worker does not need its group's lag, which takes long to count
-            headers["Prefer"] = "return=minimal"
         key = self.last_key = clean_key(await self.runtime.result_of(self.key() if callable(self.key) else self.key))
         if key:
             headers["Authorization"] = f"Bearer {key}"
         return Request(method, url, headers, None if body is None else encode_json(body, self.json_default), timeout)
 
-    async def call(self, method: str, url: str, timeout: float, body: object = None, hedge: float = math.inf) -> Any:
-        return await _json_of(await self.open(await self.request(method, url, timeout, body), hedge))
+    async def call(
+        self,
+        method: str,
+        url: str,
+        timeout: float,
+        body: object = None,
+        hedge: float = math.inf,
+        headers: dict[str, str] | None = None,
+    ) -> Any:
+        request = await self.request(method, url, timeout, body)
+        request.headers.update(headers or {})
+        return await _json_of(await self.open(request, hedge))
 
     async def greet(self, url: str, is_stopped: Callable[[], bool]) -> Any:
         """Asks for a sign of life, which needs no key."""

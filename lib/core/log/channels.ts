@@ -102,10 +102,7 @@ export class Channels {
     const faultWarnings = new FaultWarnings(options, this.copies, ports);
     this.withdrawal = new Withdrawal(options, this.copies, { ...ports, health: () => this.health });
     this.lease = new Lease(this.copies, options.leaseMs, {
-      onLapsed: () => {
-        this.#delivery.onLeaseLapsed();
-        this.#workRelease.expectLateEntries(ports.slices.now);
-      },
+      onLapsed: () => this.#delivery.onLeaseLapsed(),
       onLost: (now) => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
@@ -169,7 +166,6 @@ export class Channels {
     this.lease.begin(now);
     // restored ids must age from now on, because the process may be suspended before its first timer
     this.store.deduplicator.sweep(now);
-    this.#workRelease.beginRestore(hadPeers);
     let damaged = 0;
     for (const record of records) {
       try {
@@ -178,12 +174,12 @@ export class Channels {
         damaged++;
       }
       this.#retention.trim(now);
-      this.#workRelease.onRecordRestored();
+      this.#workRelease.dropProgressEntries();
       this.limitChanges.lowerGuessIfFull(/* budget */ Number.POSITIVE_INFINITY);
-      if (this.#eviction.isAbove(RESTORE_MEMORY_FACTOR)) this.#workRelease.releaseAll();
+      if (this.#eviction.isAbove(RESTORE_MEMORY_FACTOR)) this.#workRelease.indexRestored();
       this.#eviction.evictAbove(RESTORE_MEMORY_FACTOR);
     }
-    this.#workRelease.endRestore();
+    this.#workRelease.indexRestored();
     this.#eviction.evictAbove(/* factor */ 1);
     this.limitChanges.onRestored(now);
     if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();
@@ -213,7 +209,7 @@ export class Channels {
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
     noteLossIfUnrepairable(this.store, this.copies, this.#ports.repairs(), now);
-    this.#workRelease.onTable(this.copies.failedMembers, now);
+    this.#workRelease.checkMissingHolds(now);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
@@ -252,7 +248,6 @@ export class Channels {
 
   onPeerUp(id: NodeId, generation: Generation, now: number): void {
     this.#formerSlots.finishDiscarding();
-    if (!this.copies.isMember) this.#workRelease.expectLateEntries(now);
     this.lease.onPeerUp(now);
     const peer = this.copies.connect(id, generation, now);
     this.#takeover.onPeerUp(peer);
@@ -405,6 +400,18 @@ export class Channels {
 
   writeHold(hold: Hold): void {
     this.#journal?.onHoldChanged(hold);
+  }
+
+  /** Calls `then` once all that this node has stored is as safe on its disk as a committed entry is. */
+  afterWrite(then: () => void): void {
+    this.#journal?.flush();
+    if (this.#barrier !== null && this.copies.commitsAwaitSync) this.#barrier.afterSync(then);
+    else then();
+  }
+
+  /** Finds the work of new groups, and releases that of deleted ones. Call it when holds have changed. */
+  onHoldsChanged(): void {
+    this.#workRelease.index();
   }
 
   /** Writes only this note, and returns once it would survive a crash of this process. */

@@ -48,6 +48,8 @@ export interface PeerFacts {
   forgottenSilentSince?(time: number): NodeId[];
   claimDoubt?(now: number): ClaimDoubt;
   repairs(): RepairFacts;
+  /** The member runs 1.0.0, whose groups work differently. */
+  runsFirstRelease?(peer: NodeId): boolean;
   /** One of this node's seeds leads to no live member. */
   hasAbsentSeed?(): boolean;
   /** Members that this node has not reached for seconds, and that are not declared failed. */

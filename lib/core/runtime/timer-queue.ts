@@ -59,6 +59,17 @@ export class TimerQueue {
     return this.#heap[0];
   }
 
+  /** The timers that are due at this time, in no particular order. */
+  *dueAt(now: number): Iterable<Timer> {
+    for (const indexes = [0]; indexes.length > 0;) {
+      const index = indexes.pop()!;
+      const timer = this.#heap[index];
+      if (timer === undefined || timer.at > now) continue;
+      yield timer;
+      indexes.push(2 * index + 1, 2 * index + 2);
+    }
+  }
+
   sorted(): Timer[] {
     return this.#heap.toSorted(compare);
   }

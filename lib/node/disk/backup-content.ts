@@ -4,11 +4,14 @@ import { CHANNEL_BYTES } from '../../core/log/storage/channel.js';
 import { KEY_BYTES, KEYED_CHANNEL_BYTES } from '../../core/log/storage/keys/keys.js';
 import { PRODUCER_BYTES } from '../../core/log/storage/producers.js';
 import { DELETION_BYTES } from '../../core/log/storage/store.js';
+import { addRange, includes } from '../../core/log/storage/work/done-ranges.js';
+import { PROGRESS_PREFIX } from '../../core/log/storage/work/group-channels.js';
 import { Holds } from '../../core/log/storage/work/holds.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import { HEAD_BYTES, lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
 import { EntryReader } from '../../wire/entry/entry-reader.js';
+import { type SlotProgress, unpackProgress } from '../../wire/peer/progress.js';
 import { readFacts } from '../../wire/peer/push.js';
 import { Format1Converter } from './legacy.js';
 import { recordsOf } from './records.js';
@@ -31,6 +34,7 @@ export interface ChannelContent {
 interface Tally extends ChannelContent {
   readonly slot: number;
   lastProducer: string;
+  oldest: { readonly log: string; readonly s: number; readonly stamp: number } | null;
   /** The size of the largest value of each key; null if the channel has no keys. */
   keys: Map<string, number> | null;
 }
@@ -40,7 +44,9 @@ export class BackupContent {
   /** Several nodes send the same entries. A sparse bit set for each log records which entries have been counted. */
   readonly #counted = new Map<string, Map<number, number>>();
   readonly #entry = new EntryReader();
-  readonly #holds = new Holds((channel) => this.#channels.get(channel)!.slot);
+  readonly #holds = new Holds();
+  /** What each group has done, by its name, the slot and the log. */
+  readonly #done = new Map<string, number[]>();
   #memoryBytes = 0;
 
   constructor() {
@@ -56,12 +62,14 @@ export class BackupContent {
     return this.#memoryBytes;
   }
 
-  /** Whether a group still needs the channel's oldest entry. A node then keeps the whole channel, regardless of its limits. */
+  /** Whether a group needs the channel's oldest entry. A node then keeps the whole channel, regardless of its limits. */
   isKeptForGroup(channel: string): boolean {
-    const { slot, oldestAt } = this.#channels.get(channel)!;
-    return this.#holds
-      .find(channel)
-      .some((backlog) => backlog.isKept && backlog.from(slot) / STAMPS_PER_MS <= (oldestAt ?? 0));
+    const { slot, oldest } = this.#channels.get(channel)!;
+    if (oldest === null || this.#holds.ofDeadLetters(channel) !== undefined) return oldest !== null;
+    return this.#holds.readersOf(channel).some(({ group, start }) => {
+      const isOwed = oldest.stamp >= start.oldestIn({ name: channel, slot: { number: slot } });
+      return isOwed && !includes(this.#done.get(`${group} ${slot} ${oldest.log}`) ?? [], oldest.s);
+    });
   }
 
   /**
@@ -96,13 +104,24 @@ export class BackupContent {
   #addFacts(bytes: Buffer, at: number): void {
     const facts = readFacts(bytes, at, lengthAt(bytes, at));
     if (facts.type === 'hold') this.#holds.merge(facts.hold);
+    if (facts.type === 'progress') this.#addProgress(facts.slot, facts.progress);
     if (facts.type !== 'removed') return;
     if (!this.#channels.has(facts.channel)) this.#memoryBytes += facts.producers.length * PRODUCER_BYTES;
     const tally = this.#tallyOf(facts);
     tally.removedUpTo = Math.max(tally.removedUpTo, facts.removedStamp / STAMPS_PER_MS);
   }
 
+  #addProgress(slot: number, { group, logs }: SlotProgress): void {
+    for (const { log, done } of logs) {
+      const ranges = this.#done.get(`${group} ${slot} ${log}`) ?? [];
+      for (let i = 0; i < done.length; i += 2) addRange(ranges, done[i]!, done[i + 1]!);
+      this.#done.set(`${group} ${slot} ${log}`, ranges);
+    }
+  }
+
   #addEntry(entry: EntryReader, part: number): void {
+    if (entry.channel.startsWith(PROGRESS_PREFIX))
+      return this.#addProgress(entry.slot, unpackProgress(entry.data as Uint8Array));
     const isNew = this.#markCounted(`${part} ${entry.slot} ${entry.log}`, entry.s);
     if (!isNew) return;
     const tally = this.#tallyOf(entry);
@@ -117,6 +136,8 @@ export class BackupContent {
     if (entry.isMessage) tally.messages++;
     tally.bytes += entry.length;
     tally.isStream ||= entry.isChunk;
+    if (entry.stamp < (tally.oldest?.stamp ?? Number.POSITIVE_INFINITY))
+      tally.oldest = { log: entry.log, s: entry.s, stamp: entry.stamp };
     const storedAt = entry.stamp / STAMPS_PER_MS;
     tally.oldestAt = Math.min(tally.oldestAt ?? storedAt, storedAt);
   }
@@ -151,6 +172,7 @@ export class BackupContent {
       oldestAt: null,
       removedUpTo: 0,
       lastProducer: '',
+      oldest: null,
       keys: null,
     };
     this.#channels.set(channel, tally);

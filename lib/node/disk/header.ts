@@ -7,7 +7,7 @@ import { VERSION } from '../../base/version.js';
 import type { JournalFileKind } from '../../core/log/journal/journal-layout.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */
-export const FORMAT = 6;
+export const FORMAT = 7;
 
 /** The cluster and the number of slots that history belongs to. A node cannot use history where either differs from its own. */
 export interface JournalScope {

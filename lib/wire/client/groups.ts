@@ -1,9 +1,14 @@
 /** Groups of workers as apps see them, over HTTP and in `consume`. */
 import type { GapReason, WireMessage } from '../messages.js';
 
-/** The prefix of the internal channels whose keys store the settings and the progress of groups. Only nodes may use them. */
+/** The owner of the channel with this prefix and a group's name reports the group's metrics. 1.0.0 has stored the group there. */
 export const GROUP_PREFIX = '#source:group:';
 export const DEAD_LETTER_PREFIX = '#failed:';
+/**
+ * A worker sends this header with `next` if no earlier call with the same `id` has failed. The node then need not ask all
+ * owners for the batch of such a call.
+ */
+export const FIRST_TRY_HEADER = 'halod-first-try';
 
 /** What a group of workers reads: one pattern, or up to 100 channels. */
 export type GroupChannels = { readonly match: string } | { readonly channels: readonly string[] };
@@ -16,16 +21,18 @@ export type GroupDefinition = GroupChannels & {
   /** In seconds. */
   readonly lease: number;
   readonly whenFull: WhenFull;
-  /** Absent unless it was set, as is `backoff`. */
+  /** Absent unless it was set, as are `backoff` and `delay`. */
   readonly attempts?: number;
   /** In seconds. */
   readonly backoff?: number;
+  /** In seconds. */
+  readonly delay?: number;
 };
 
 export type GroupInfo = GroupDefinition & {
-  /** The id of the node that owns the group. */
+  /** The id of the node that reports the group's metrics. */
   readonly node: string;
-  /** Messages that are not acknowledged, including the `leased` ones that workers have now. */
+  /** Messages that are due and not acknowledged, including the `leased` ones that workers have now. */
   readonly lag: number;
   readonly leased: number;
   /** The number of dead letters. */
@@ -95,9 +102,9 @@ export interface ConsumeOptions {
    */
   readonly timeout?: number | undefined;
   /**
-   * What happens when the group's backlog has filled its share of memory. `drop` loses the oldest messages. `refuse`
-   * applies backpressure: publishes fail with `overloaded`. By default the group keeps its setting, which is `drop` for
-   * a new group.
+   * What happens when the group's backlog has filled its share of memory. `refuse` applies backpressure: publishes
+   * fail with `overloaded`. `drop` loses the oldest messages. By default the group keeps its setting, which is `refuse`
+   * for a new group.
    */
   readonly whenFull?: WhenFull | undefined;
   /**
@@ -110,6 +117,11 @@ export interface ConsumeOptions {
    * setting, which is 1 for a new group.
    */
   readonly backoff?: number | undefined;
+  /**
+   * The seconds after its publish at which the group gets a message, up to 30 days. By default the group keeps its
+   * setting, which is 0 for a new group.
+   */
+  readonly delay?: number | undefined;
   /**
    * The seconds after which the messages of a dead worker go to another. A running worker renews its leases. A value
    * that you set also becomes the group's lease. Default: 8, or the group's lease if that is shorter.

@@ -82,7 +82,7 @@ export interface Hello {
  * cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and the new form is sent only to
  * nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 6, oldestWire: 6 } as const;
+export const WIRE_VERSIONS = { wire: 7, oldestWire: 6 } as const;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {

@@ -1,5 +1,5 @@
 /**
- * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
+ * Messages between nodes about patterns and groups, with the numbers 160 to 199. A request has a number `req`, which its answer
  * repeats. Any request may be answered with a refusal. `iteration` is the digest of the sender's table: a node with another table refuses.
  * A stream reads the chosen channels from all their owners. A place is a (stamp, rank) in the order of its items.
  */
@@ -7,8 +7,10 @@
 import { ERRORS, type ErrorCode } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { bool, bytes, list, text, uint } from './fields.js';
+import { HOLD } from './holds.js';
 import {
   codecOf,
+  type EncodedMessage,
   type Field,
   flag,
   indexIn,
@@ -22,6 +24,7 @@ import {
 } from './layouts.js';
 import { nodeId } from './membership.js';
 import { type PatternItem, packItems, unpackItems } from './pattern-items.js';
+import { CALL_ID_BYTES_MAX, RECEIPT_BYTES_MAX } from './progress.js';
 import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
 
 export const PATTERNS_FROM = 160;
@@ -30,22 +33,29 @@ export const PATTERNS_FROM = 160;
 export interface ChannelChoice {
   readonly names: readonly string[];
   readonly isLiteral: boolean;
-  /** One more channel to read, by its name. */
-  readonly also?: string | undefined;
 }
 
 const channel = textUpTo(LIMITS.channelBytesMax);
 const shortText = textUpTo(64);
 const place = record({ stamp: uint, rank: uint });
-const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool, also: optional(channel) });
+const choiceFields = { names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool };
+const choice = record(choiceFields);
 const tableRequest = { req: uint, iteration: shortText };
-const groupRequest = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
-const indexes = listOf(uint, LIMITS.patternPageMax);
-const whenFull = indexIn(['drop', 'refuse'] as const);
-/** A setting that is not set is null. So is the field before this one if it is absent, which would otherwise be sent as 0. */
-const retries = optional(record({ attempts: nullable(uint), backoffMs: nullable(uint) }));
-/** The worker's options (`WorkerTerms`). An option that is not set is '' or 0. */
-const worker = record({ id: textUpTo(36), leaseMs: uint, concurrency: uint });
+const group = textUpTo(LIMITS.groupNameBytesMax);
+const groupRequest = { ...tableRequest, group };
+const receipt = textUpTo(RECEIPT_BYTES_MAX);
+const callId = textUpTo(CALL_ID_BYTES_MAX);
+
+/**
+ * The work that an owner could hand out now. `channels` counts the channels with such work, up to the size of a batch,
+ * and the first of them has been due `since` that stamp. A *suspect* is a job that may crash its worker.
+ */
+const offer = record({ channels: uint, since: uint, hasSuspects: bool });
+export type WorkOffer = ValueOf<typeof offer>;
+
+/** What a worker says of a job. */
+export const REPORTS = ['done', 'failed', 'returned', 'kept'] as const;
+export type JobReport = (typeof REPORTS)[number];
 
 /**
  * An entry that arrived late. `own` is its original place, and `place` is a later one for readers that had already
@@ -64,6 +74,9 @@ const note: Field<Note> = {
   write: (note) => note,
 };
 
+/** The numbers of the requests with which 1.0.0 runs its groups. Their answers had the numbers 166 and 175. */
+const OLD_GROUP_REQUESTS: readonly unknown[] = [165, 170, 171, 172, 173, 174];
+
 const MESSAGES = {
   'pattern-refusal': [160, { req: uint, code: errorCode, message: textUpTo(1_000) }],
   /**
@@ -75,7 +88,8 @@ const MESSAGES = {
     {
       ...tableRequest,
       stream: uint,
-      opening: nullable(record({ choice, after: uint })),
+      /** A node of 1.0.0 sets `retryChannel` if it reads for a group. */
+      opening: nullable(record({ choice: record({ ...choiceFields, retryChannel: optional(channel) }), after: uint })),
       closeAt: uint,
       limit: uint,
       /**
@@ -108,9 +122,6 @@ const MESSAGES = {
   /** The stream has a new item. */
   'pattern-wake': [163, { stream: uint }],
   'pattern-close': [164, { stream: uint }],
-  /** Asks for the number of messages after a place. */
-  'pattern-count': [165, { ...tableRequest, choice, after: place }],
-  'pattern-number': [166, { req: uint, count: uint }],
   /** Asks for the channels that have keys, beginning at a slot. */
   'pattern-list': [167, { ...tableRequest, choice, fromSlot: uint }],
   /** The answer to `pattern-list`: all such channels that the sender owns, up to but excluding the slot `toSlot`. */
@@ -120,61 +131,74 @@ const MESSAGES = {
   /** Wraps another of these messages, so that a third node can forward it when the direct link is broken. */
   'pattern-relay': [179, { from: nodeId, to: nodeId, message: (value: unknown) => list(value) }],
 
-  /** Creates the group, which then reads what follows the place `after`, or the earlier stamp `since`. */
-  'group-put': [
-    170,
-    {
-      ...groupRequest,
-      choice,
-      leaseMs: uint,
-      after: place,
-      whenFull: optional(nullable(whenFull)),
-      retries,
-      since: optional(uint),
-    },
-  ],
-  'group-delete': [171, groupRequest],
-  /** Leases a batch. The sender chooses the `receipt`, the batch's id, so that a repeated request gets the same messages. */
-  'group-next': [172, { ...groupRequest, receipt: shortText, limit: uint, waitMs: uint, worker }],
+  /** Stands for all of `OLD_GROUP_REQUESTS`, which are refused. */
+  'old-group-request': [170, { req: uint }],
+  /** Stores the hold, if there is one. All holds that the receiver knows reach the sender before the answer does. */
+  'group-hold': [180, { ...tableRequest, hold: nullable(HOLD) }],
+  /** No entry of the sender has a higher stamp. */
+  'group-held': [181, { req: uint, stamp: uint }],
+  /** Asks for an offer, and for the jobs that are leased to a call with this `id`, unless that is ''. */
+  'group-ask': [182, { ...groupRequest, id: callId }],
   /**
-   * The lists are indexes of the receipt's messages. If `done` is null, it means all that have not failed. The lease is renewed for
-   * those in `keep`. `isUndelivered`: the sender could not pass the batch on to its worker.
+   * Leases up to `limit` jobs of up to `channels` channels, or else a single suspect. The batch already has `count` jobs
+   * from other owners.
    */
-  'group-ack': [
-    173,
+  'group-take': [
+    183,
     {
       ...groupRequest,
-      receipt: shortText,
-      done: nullable(indexes),
-      failed: indexes,
-      keep: optional(indexes),
-      isUndelivered: flag,
+      terms: record({ receipt, id: callId, durationMs: uint, isRenewable: bool }),
+      count: uint,
+      limit: uint,
+      channels: uint,
+      wantsSuspect: bool,
     },
   ],
-  'group-status': [174, groupRequest],
-  /** The answer to all requests about a group. `open` counts unacknowledged messages up to `upTo`, `setAside` dead letters. */
-  'group-answer': [
-    175,
+  /** The answer to both. The rank of an item is its slot. `numbers` and `attempts` have one element for each job. */
+  'group-jobs': [
+    184,
     {
       req: uint,
-      choice,
-      leaseMs: uint,
-      upTo: place,
-      open: uint,
-      leased: uint,
-      setAside: uint,
-      items,
-      whenFull: optional(whenFull),
-      /** The lease that the request is about, if it exists. `leaseMs` is then its length. */
-      batch: optional(nullable(record({ receipt: shortText, attempts: indexes }))),
-      retries,
+      offer,
+      isSuspectLeased: bool,
+      receipt,
+      durationMs: uint,
+      gaps: items,
+      jobs: items,
+      numbers: listOf(uint),
+      attempts: listOf(uint),
+      /** No other owner may add to the batch. */
+      isComplete: bool,
     },
   ],
+  /** The sender's last offer had no work, and now there is some. */
+  'group-wake': [185, { group, offer }],
+  /** A worker's reports. A slot's gap has the number 0. The lease of the jobs that are kept starts again. */
+  'group-settle': [
+    186,
+    {
+      req: uint,
+      group,
+      receipt,
+      reports: listOf(record({ slot: uint, number: uint, report: indexIn(REPORTS) })),
+    },
+  ],
+  /** Releases the jobs of a batch that follow the first `count`, because no worker has got them. */
+  'group-return': [187, { ...groupRequest, receipt, count: uint }],
+  /** The answer to both. `durationMs` is 0 unless jobs stay leased. */
+  'group-settled': [188, { req: uint, durationMs: uint, hasExpired: bool }],
+  'group-count': [189, groupRequest],
+  'group-counted': [190, { req: uint, lag: uint, leased: uint, deadLetters: uint }],
 } as const;
 
 export type PatternMessage = MessageOf<typeof MESSAGES>;
 export type PatternMessageOf<T extends PatternMessage['type']> = Extract<PatternMessage, { type: T }>;
-export const { encode: encodePattern, decode: decodePattern } = codecOf(MESSAGES);
+const { encode, decode } = codecOf(MESSAGES);
+export const encodePattern = encode;
+
+export function decodePattern(message: EncodedMessage): PatternMessage {
+  return decode(OLD_GROUP_REQUESTS.includes(message[0]) ? [MESSAGES['old-group-request'][0], message[1]] : message);
+}
 
 function errorCode(value: unknown): ErrorCode {
   const code = text(value, 64);

@@ -28,12 +28,17 @@
  * Since disk format 5, and only in journals and backups:
  *
  *   hold      head  text
- *             What a group has not acknowledged: the JSON of the array that nodes send each other (holds.ts).
+ *             A group of workers: the JSON of the array that nodes send each other (holds.ts).
  *
  * Optional since disk format 5:
  *
  *   shortfall head  slot  0  forgottenStamp  log 8  s  0  stamp
  *             The sender's copy of the slot is incomplete.
+ *
+ * Since disk format 7:
+ *
+ *   progress  head  slot  record
+ *             What a group has done in the slot (progress.ts).
  *
  * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */
@@ -44,10 +49,20 @@ import { BACK_AT } from '../entry/entry-bytes.js';
 import { HEAD_BYTES, lengthAt, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
 import { HOLD, type Hold } from './holds.js';
+import { packProgress, type SlotProgress, unpackProgress } from './progress.js';
 
 const HAS_WRITER = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
-const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16, hold: 20, shortfall: 24 } as const;
+const FACTS = {
+  removed: 0,
+  survivors: 4,
+  summary: 8,
+  ids: 12,
+  notes: 16,
+  hold: 20,
+  shortfall: 24,
+  progress: 28,
+} as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
 /** These keep a part below its maximum size of 1 MiB. */
@@ -137,7 +152,8 @@ export type Facts =
   | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] }
   | { readonly type: 'notes'; readonly notes: readonly Note[] }
   | { readonly type: 'shortfall'; readonly shortfall: Shortfall }
-  | { readonly type: 'hold'; readonly hold: Hold };
+  | { readonly type: 'hold'; readonly hold: Hold }
+  | { readonly type: 'progress'; readonly slot: Slot; readonly progress: SlotProgress };
 
 /** Writes the parts that are not entries; each call returns where its part starts, and `length` is where it ends. */
 export class PartWriter extends ByteWriter {
@@ -232,6 +248,15 @@ export class PartWriter extends ByteWriter {
     return this.#close(start, PART.removed | FACTS.hold);
   }
 
+  progress(slot: Slot, progress: SlotProgress): number {
+    const record = packProgress(progress);
+    const start = this.#open(UINT_BYTES_MAX + record.length);
+    this.uint(slot);
+    this.buffer.set(record, this.at);
+    this.at += record.length;
+    return this.#close(start, PART.removed | FACTS.progress);
+  }
+
   shortfall({ slot, log, s, stamp, forgottenStamp }: Shortfall): number {
     const start = this.#open(0);
     this.#numbers([slot, 0, forgottenStamp]);
@@ -299,6 +324,7 @@ class PartReader extends ByteReader {
       return { type: 'notes', notes: this.#rest(() => [this.text(NOTE_NAME_BYTES_MAX), this.uint()]) };
     if (flags === FACTS.hold) return { type: 'hold', hold: this.#hold() };
     const slot = this.#slot();
+    if (flags === FACTS.progress) return { type: 'progress', slot, progress: unpackProgress(this.remainder()) };
     // no hash is 0, which marks a free bucket (known-ids.ts)
     if (flags === FACTS.ids)
       return { type: 'ids', slot, stamp: this.uint(), hashes: this.#rest(() => this.uint() || malformed('hash')) };

@@ -169,7 +169,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'a new copy does not learn which messages retention has removed',
     edit: {
       file: 'core/log/replication/gone',
-      find: 'if (logs.length + removed.length + pastLogs.length === 0)',
+      find: 'if (logs.length + removed.length + pastLogs.length === 0 || channel.isProgress)',
       replace: 'if (true)',
     },
     scenarios: ['trimmed-logs'],

@@ -118,7 +118,7 @@ export class DeliveryNodeProgram implements Program {
           url: ports.url,
           weight: 1,
           zone: options.zone ?? '',
-          version: labelledVersion('1.0.0', options.deployment ?? ''),
+          version: labelledVersion('2.0.0', options.deployment ?? ''),
           seeds: options.seeds.filter((url) => url !== ports.url),
           timing: options.timing,
         },

@@ -1,7 +1,8 @@
 /** `npm run sim -- judge`: every operation meets every fault, and the model (../model) judges what users see. */
 import { historyLimitsOf } from '../../../lib/core/log/options.js';
 import type { Family } from '../family.js';
-import { JUDGE_MUTANTS, type JudgeMutant } from './mutants.js';
+import type { JudgeMutant } from './mutant.js';
+import { JUDGE_MUTANTS } from './mutants.js';
 import { PrecisionReport } from './precision-report.js';
 import { type JudgeOutcome, runJudge } from './run.js';
 import { makeJudgeScenario, profileOf } from './scenario.js';
@@ -11,11 +12,13 @@ const SEARCHED_SEEDS = 1_000;
 
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
-  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large', 'partition', 'failing'],
+  profiles: ['swarm', 'chain', 'progress', 'deploy', 'unlabelled', 'large', 'partition', 'failing', 'delayed'],
   profileOf,
   scenarioOf: makeJudgeScenario,
   run: runJudge,
-  describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, nodesOfWorkers, hasOutbox, rests } }) =>
+  describe: ({
+    scenario: { nodes, timing, options, channels, relay, hasMany, delayMs, nodesOfWorkers, hasOutbox, rests },
+  }) =>
     [
       `${nodes} nodes (${timing}), copies ${options.copies}, acks ${options.acks}`,
       ...channels.map((name) => {
@@ -24,6 +27,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
       }),
       ...(relay ? ['relay'] : []),
       ...(hasMany ? ['a pattern and a group'] : []),
+      ...(delayMs ? [`a delay of ${delayMs} ms`] : []),
       ...(nodesOfWorkers ? [`workers at the nodes ${nodesOfWorkers.join(' and ')}`] : []),
       ...(hasOutbox ? ['an outbox'] : []),
       ...(rests ? ['rests'] : []),

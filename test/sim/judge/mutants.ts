@@ -1,30 +1,8 @@
 /** Deliberate bugs in how the core keeps what is gone away, how an owner learns that it is replaced, and how clients get on after a fault. */
-import type { Edit } from '../edited.js';
-import type { Rule } from '../model/violation.js';
 import { claimsInPartition } from './claims-in-partition.js';
+import { GROUP_MUTANTS } from './group-mutants.js';
 import { MISSED_EDIT } from './missed-edit.js';
-import type { JudgeScenario } from './steps.js';
-
-export interface JudgeMutant {
-  readonly name: string;
-  readonly edit: Edit;
-  /** `swarm` by default. */
-  readonly profile?: string;
-  /** Only this rule counts as detecting it. */
-  readonly rule?: Rule;
-  /** Seeds that have detected it, and so are tried first. */
-  readonly seeds?: readonly number[];
-  /** Few seeds detect it, so a change of the product's timing may start a long search for a new one. */
-  readonly isRare?: boolean;
-  /** For a bug that random faults hardly ever show: these run instead of seeds. */
-  readonly scripted?: readonly JudgeScenario[];
-}
-
-const inLog = (file: string, find: string, replace: string): Edit => ({
-  file: `core/log/${file}`,
-  find,
-  replace,
-});
+import { inLog, type JudgeMutant } from './mutant.js';
 
 export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
@@ -170,12 +148,6 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [20],
   },
   {
-    name: 'a new owner of a group forgets its leases',
-    edit: { file: 'core/features/groups/ledger', find: 'byIndex[record.lease] ?? null', replace: 'null' },
-    profile: 'progress',
-    seeds: [8],
-  },
-  {
     name: 'an outbox sends the messages of every user',
     edit: { file: 'client/core/outbox', find: 'userOf(saved) !== c.user', replace: 'false' },
     seeds: [20],
@@ -241,35 +213,5 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     rule: 'in-order',
     seeds: [30, 62],
   },
-  {
-    name: 'a renewal does not extend the lease',
-    edit: { file: 'core/features/groups/group', find: 'lease.renew(time);', replace: '' },
-    profile: 'progress',
-    rule: 'lease-is-kept',
-    seeds: [2],
-  },
-  {
-    name: 'a dead worker keeps its job for the lease of the group',
-    edit: {
-      file: 'core/features/groups/group',
-      find: 'worker.leaseMs || this.#settings.leaseMs',
-      replace: 'this.#settings.leaseMs',
-    },
-    profile: 'progress',
-    seeds: [1],
-  },
-  {
-    name: 'the limits of a channel apply to waiting work',
-    edit: { file: 'core/log/storage/work/holds', find: 'backlog.untrimmedFrom(channel.slot.number)', replace: 'from' },
-    profile: 'progress',
-    rule: 'work-is-kept',
-    seeds: [27, 32],
-  },
-  {
-    name: 'a full group refuses no publisher',
-    edit: { file: 'core/log/owner/owner', find: 'if (group === undefined)', replace: 'if (true)' },
-    profile: 'progress',
-    rule: 'work-is-kept',
-    seeds: [21, 28],
-  },
+  ...GROUP_MUTANTS,
 ];

@@ -1,7 +1,7 @@
 /** The calls of an app about a pattern or a group to one node, as over HTTP. */
 
 import type { Core } from '../../../lib/core/core.js';
-import { itemsForWorker, type WorkBatch } from '../../../lib/core/features/groups/calls.js';
+import type { WorkBatch } from '../../../lib/core/features/groups/fetch.js';
 import { entryOf } from '../../../lib/core/features/patterns/items.js';
 import type { PatternPage } from '../../../lib/core/features/patterns/reads.js';
 import type { ResultCallback } from '../../../lib/core/runtime/result.js';
@@ -52,18 +52,17 @@ export class SimulatedPatternApi extends NodeApi implements PatternApi {
 
   next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch>): void {
     const convert = (batch: WorkBatch) => ({
-      items: itemsForWorker(batch).map(seen),
+      items: batch.items.map(seen),
       receipt: batch.receipt,
-      indexes: [...batch.items.keys()],
     });
     this.#ask((core, answer, now) => core.nextBatch(GROUP, limit, WAIT_MS, answer, now, terms), convert, done);
   }
 
-  renew({ receipt, indexes }: SeenBatch, done: Answered<'renewed' | 'lost'>): void {
+  renew({ receipt }: SeenBatch, done: Answered<'renewed' | 'lost'>): void {
     if (!this.isRunning) return this.later(done);
     const answer: ResultCallback<number> = (result) =>
       this.later(() => done(result.ok ? 'renewed' : result.error.code === 'lease-lost' ? 'lost' : undefined));
-    this.call((core, now) => core.renewLease(GROUP, { receipt, keep: indexes! }, answer, now));
+    this.call((core, now) => core.renewLease(GROUP, { receipt }, answer, now));
   }
 
   acknowledge(receipt: string, done: Answered<true>, failed: readonly number[]): void {

@@ -11,6 +11,7 @@ import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.j
 import type { Print, SimViolation } from '../family.js';
 import { importOf } from '../memory-journal.js';
 import { Callers } from '../model/callers.js';
+import { longestDelayMs } from '../model/delays.js';
 import { FAILING_PREFIX } from '../model/failing-jobs.js';
 import { describeHistory, NEVER, type Outage, type Settings, textsIn, type UserHistory } from '../model/history.js';
 import { ManyReaders } from '../model/many-readers.js';
@@ -143,8 +144,8 @@ class JudgeRun {
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
       // it begins when the nodes have met, so no split excuses what it gets
       world.at(world.now + MEET_MS + POLL_MS, () => many?.addReader('start'));
-      this.#lookAfter(SETTLE_MS);
-      if (scenario.profile === 'deploy') this.#checkReplaced();
+      this.#lookAfter(SETTLE_MS + longestDelayMs(history, scenario));
+      if (this.#baseProfile === 'deploy') this.#checkReplaced();
       many?.end();
       browser?.end();
       this.#bringUsersBack();
@@ -158,10 +159,8 @@ class JudgeRun {
   }
 
   #startMany(): ManyReaders {
-    const [world, { seed, profile, channels, endsAt, whenFull, backoffMs, nodesOfWorkers }] = [
-      this.#world,
-      this.#scenario,
-    ];
+    const world = this.#world;
+    const { seed, channels, endsAt, whenFull, backoffMs, delayMs, nodesOfWorkers } = this.#scenario;
     const ports = {
       now: () => this.#time,
       after: (ms: number, run: () => void) => world.at(world.now + ms, run),
@@ -170,10 +169,14 @@ class JudgeRun {
     const random = new SeededRandom(seed, 11);
     const many = new ManyReaders(ports, this.#callers.history, random, 'room*', channels);
     world.at(USERS_START_MS, () => many.addReader('now'));
-    if (profile === 'progress') world.at(USERS_START_MS, () => many.addReader('now', 0));
+    if (this.#baseProfile === 'progress') world.at(USERS_START_MS, () => many.addReader('now', 0));
     const idleMs = whenFull !== undefined || random.chance(0.2) ? endsAt - USERS_START_MS : 0;
-    const habits = { renews: profile === 'progress' || random.chance(0.5), idleMs, whenFull: whenFull ?? 'drop' };
-    world.at(USERS_START_MS, () => many.addGroup({ ...habits, backoffMs, nodesOfWorkers }));
+    const habits = {
+      renews: this.#baseProfile === 'progress' || random.chance(0.5),
+      idleMs,
+      whenFull: whenFull ?? 'drop',
+    };
+    world.at(USERS_START_MS, () => many.addGroup({ ...habits, backoffMs, delayMs, nodesOfWorkers }));
     world.at(random.between(USERS_START_MS, endsAt), () => many.addReader(random.pick(['now', 'start'] as const)));
     return many;
   }
@@ -199,12 +202,16 @@ class JudgeRun {
     return browser;
   }
 
+  get #baseProfile(): string {
+    return this.#scenario.basedOn ?? this.#scenario.profile;
+  }
+
   get #time(): number {
     return this.#world.now + this.#world.jumpedMs;
   }
 
   #newProgram(ports: ProcessPorts): Program {
-    const { nodes, options, timing, relay, profile, seed } = this.#scenario;
+    const { nodes, options, timing, relay, seed } = this.#scenario;
     const urls = this.#world.hosts.slice(0, nodes).map(({ url }) => url);
     const deployment = this.#platform.deploymentOf(ports.host);
     const isNode = ports.host < this.#nodesMax || deployment !== undefined;
@@ -212,7 +219,7 @@ class JudgeRun {
     if (!isNode)
       return new UserProgram(
         {
-          urls: profile === 'deploy' ? [SERVICE_URLS.balancer] : urls,
+          urls: this.#baseProfile === 'deploy' ? [SERVICE_URLS.balancer] : urls,
           user: USERS[ports.host - this.#nodesMax]!,
           relay,
         },
@@ -226,12 +233,12 @@ class JudgeRun {
     };
     const hookMs = () => (this.#world.now < this.#hook.until ? this.#hook.ms : 0);
     const seeds = deployment === undefined ? urls : [SERVICE_URLS.name];
-    const journal = profile !== 'deploy' || seed % 3 === 0;
+    const journal = this.#baseProfile !== 'deploy' || seed % 3 === 0;
     const channels = { ...options, historyBytesPerNode: this.#memoryBytes };
     const roles = {
       deployment: this.#scenario.isUnlabelled ? '' : deployment,
       // the short time ends amid the faults
-      newcomerMs: profile === 'deploy' || seed % 3 === 0 ? NEWCOMER_MS : 8_000,
+      newcomerMs: this.#baseProfile === 'deploy' || seed % 3 === 0 ? NEWCOMER_MS : 8_000,
     };
     const settings = { slots: options.slots, channels, timing: TIMINGS[timing], seeds, ...roles };
     return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal, log, hookMs }, ports);
@@ -268,8 +275,10 @@ class JudgeRun {
     } else if (fault.kind === 'restore') this.#rollBack('backup', 0, partOf);
     else if (fault.kind === 'deploy') this.#deploy(fault);
     else if (fault.kind === 'rollback') this.#rollBack(fault.to, fault.forMs, partOf);
-    else if (fault.kind === 'clock') for (const host of fault.nodes) world.hosts[host]!.skewMs += fault.ms;
-    else if (fault.kind === 'link') {
+    else if (fault.kind === 'clock') {
+      this.#callers.history.clockSteps.push({ at: this.#time, ms: fault.ms });
+      for (const host of fault.nodes) world.hosts[host]!.skewMs += fault.ms;
+    } else if (fault.kind === 'link') {
       const outage = this.#begin('unsettled', []);
       world.at(world.now + fault.forMs, () => this.#end(outage));
       this.#cut(fault.nodes.slice(0, 1), fault.forMs, fault.how, fault.nodes.slice(1));

@@ -33,6 +33,7 @@ export function profileOf(seed: number): string {
   if (seed % 16 === 11) return 'large';
   if (seed % 32 === 18) return 'partition';
   if (seed % 128 === 66) return 'failing';
+  if (seed % 16 === 13) return 'delayed';
   return ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
 }
 
@@ -40,9 +41,18 @@ export function makeJudgeScenario(seed: number, profile = profileOf(seed)): Judg
   if (profile === 'progress') return makeProgressScenario(seed);
   if (profile === 'partition') return makePartitionScenario(seed);
   if (profile === 'failing') return makeFailingScenario(seed);
+  if (profile === 'delayed') return makeDelayedScenario(seed);
   if (profile === 'deploy') return makeDeployScenario(seed);
-  if (profile === 'unlabelled') return { ...makeDeployScenario(seed), isUnlabelled: true };
+  if (profile === 'unlabelled') return { ...makeDeployScenario(seed), profile, basedOn: 'deploy', isUnlabelled: true };
   return makeSwarmScenario(seed, profile);
+}
+
+/** A scenario of another profile, with a group whose delay ends within a fault, or outlasts it. */
+function makeDelayedScenario(seed: number): JudgeScenario {
+  const random = new SeededRandom(seed, 18);
+  const basedOn = random.pick(['progress', 'progress', 'progress', 'swarm', 'chain', 'deploy']);
+  const delayMs = random.pick([1_000, 5_000, 15_000, 40_000]);
+  return { ...makeJudgeScenario(seed, basedOn), profile: 'delayed', basedOn, hasMany: true, delayMs };
 }
 
 function makeSwarmScenario(seed: number, profile: string): JudgeScenario {

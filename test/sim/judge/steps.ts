@@ -79,6 +79,8 @@ export type Step = { readonly at: number; readonly partOf?: string } & (
 export interface JudgeScenario {
   readonly seed: number;
   readonly profile: string;
+  /** Set if the profile only varies the scenarios of this other one, whose cluster and users it has. */
+  readonly basedOn?: string;
   /** The nodes at the start. Hosts up to `nodesMaxOf(nodes)` may join them. */
   readonly nodes: number;
   readonly timing: 'local' | 'lan';
@@ -94,6 +96,8 @@ export interface JudgeScenario {
   readonly whenFull?: WhenFull;
   /** Set if there are failing jobs, which then wait this long for their first retry. */
   readonly backoffMs?: number;
+  /** The group hands out each job this long after its publish. */
+  readonly delayMs?: number;
   /** For each worker, the only nodes that it asks. By default it asks all. */
   readonly nodesOfWorkers?: readonly (readonly number[])[];
   /** Two more users write through an outbox. */

@@ -1,5 +1,6 @@
 /** The rules about gaps: a reader gets one only if it may have missed something, and always if the cluster has gone back in time. */
 import { CHANNEL_KEPT_MS, type ChannelModel } from './channel-model.js';
+import { longestDelayMs } from './delays.js';
 import type { ExcuseConditions, Excused, GapExcuse } from './excuses.js';
 import {
   describeReading,
@@ -7,6 +8,7 @@ import {
   type GapEvent,
   type ReaderRecord,
   type Rollback,
+  type UserHistory,
   type Write,
 } from './history.js';
 import { SOON_MS, type Timeline } from './timeline.js';
@@ -23,6 +25,7 @@ interface Facts {
   readonly readings: readonly ReaderRecord[];
   readonly rollbacks: readonly Rollback[];
   readonly damagedAt: readonly number[];
+  readonly clockSteps: UserHistory['clockSteps'];
   readonly timeline: Timeline;
   readonly work: GroupWork;
   readonly excused: Excused;
@@ -160,7 +163,7 @@ export class GapRules {
   /** By `served-soon`, the reader has had all that was written before the returned time, or the gap for it, at the time `at`. */
   #wasCurrentAt(reading: ReaderRecord, at: number): number {
     const { timeline } = this.#facts;
-    const since = timeline.lastCalm(at, SOON_MS, timeline.pausesOf(reading));
+    const since = timeline.lastCalm(at, SOON_MS, timeline.pausesOf(reading)) - longestDelayMs(this.#facts, reading);
     return since > reading.subscribedAt ? since : Number.NEGATIVE_INFINITY;
   }
 }

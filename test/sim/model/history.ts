@@ -95,6 +95,8 @@ export interface ReaderRecord {
   readonly crashedAt?: number[];
   /** A group with `whenFull: 'refuse'`. */
   readonly refuses?: boolean;
+  /** A group's `delay`. */
+  readonly delayMs?: number | undefined;
   /** When it changed nodes. */
   readonly movedAt?: number[];
   readonly events: ReaderEvent[];
@@ -155,6 +157,14 @@ export interface FailedAttempt {
   readonly backoffMs: number;
 }
 
+/** A node has handed out a job that no handler got, because the answer was lost or the worker has died. */
+export interface DroppedJob {
+  readonly text: string;
+  readonly node: string | undefined;
+  readonly from: number;
+  readonly to: number;
+}
+
 /** The bytes of history that a node reports. */
 export interface MemorySample {
   readonly node: string;
@@ -192,10 +202,13 @@ export class UserHistory {
   readonly readings: ReaderRecord[] = [];
   readonly jobs: Job[] = [];
   readonly failedAttempts: FailedAttempt[] = [];
+  readonly droppedJobs: DroppedJob[] = [];
   readonly outages: Outage[] = [];
   readonly rollbacks: Rollback[] = [];
   /** When a journal was damaged while `acks` nodes were down. That allows a gap, but no loss. */
   readonly damagedAt: number[] = [];
+  /** When wall clocks were put forward, or back if `ms` is negative. */
+  readonly clockSteps: { readonly at: number; readonly ms: number }[] = [];
   readonly errors: ClientError[] = [];
   /** No rule reads these. They show why a client has waited, in a run that cannot be replayed. */
   readonly clientStates: { readonly user: string; readonly at: number; readonly state: string }[] = [];

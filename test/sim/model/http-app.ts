@@ -12,8 +12,6 @@ export interface SeenPage {
 }
 
 export interface SeenBatch {
-  /** What a renewal at the core must keep. Over HTTP, the receipt has this information. */
-  readonly indexes?: readonly number[];
   readonly items: readonly SeenItem[];
   readonly receipt: string;
 }
@@ -23,6 +21,7 @@ export interface GroupPlan {
   readonly leaseMs: number;
   readonly whenFull: WhenFull;
   readonly backoffMs?: number;
+  readonly delayMs?: number;
 }
 
 /** What a worker that renews its leases says about itself. */

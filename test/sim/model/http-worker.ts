@@ -18,7 +18,7 @@ export interface WorkerSetup {
   readonly ports: ManyPorts;
   readonly random: SeededRandom;
   readonly plan: GroupPlan;
-  readonly history: Pick<UserHistory, 'jobs' | 'failedAttempts'>;
+  readonly history: Pick<UserHistory, 'jobs' | 'failedAttempts' | 'droppedJobs'>;
   readonly renews: boolean;
   /** The worker no longer crashes, and ends its long job. */
   isCalm(): boolean;
@@ -44,14 +44,22 @@ export class HttpWorker {
       else if (batch.items.length === 0) this.work(id);
       else if (renews && this.#happens(0.05)) {
         // the answer is lost on its way
+        this.#drop(batch, askedAt, node);
         this.#app.moveOn();
         this.work(id);
       } else if (this.#happens(0.02)) {
+        this.#drop(batch, askedAt, node);
         for (const reading of this.#app.readings) reading.crashedAt?.push(ports.now());
         ports.after(RESTART_MS, () => this.work());
       } else this.#handle(batch, askedAt, node);
     };
     this.#app.ask((api, done) => api.next(random.pick([1, 3, 100]), terms, done), onBatch, WAIT_MS);
+  }
+
+  #drop({ items }: SeenBatch, from: number, node: string | undefined): void {
+    const { history, ports } = this.#setup;
+    for (const event of items.flatMap(({ events }) => events))
+      if (event.type === 'message') history.droppedJobs.push({ text: event.text, node, from, to: ports.now() });
   }
 
   /** docs/workers.md: `consume` creates a group again that is gone, and reports the gap `reset`. */
@@ -70,10 +78,11 @@ export class HttpWorker {
     const lease: WorkerLease = { askedAt, givenBy, endsAt: askedAt + this.#leaseMs };
     for (const { channel, events } of batch.items)
       record(this.#app.readings, channel, events, { at: from, currentAt: askedAt - GROUP_STALE_MS, lease });
-    const failed = [...batch.items.keys()].filter((i) => isFailing(batch.items[i]!.channel));
+    const jobs = batch.items.filter(({ events }) => events[0]?.type !== 'gap');
+    const failed = [...jobs.keys()].filter((i) => isFailing(jobs[i]!.channel));
     for (const i of failed)
       history.failedAttempts.push({
-        channel: batch.items[i]!.channel,
+        channel: jobs[i]!.channel,
         at: from,
         lease,
         backoffMs: plan.backoffMs ?? 0,
@@ -85,7 +94,7 @@ export class HttpWorker {
     const finish = (lostAt?: number): void => {
       // the acknowledgement of a lost lease is confirmed too, but finishes nothing
       lease.endsAt = Math.min(lease.endsAt, lostAt ?? NEVER);
-      for (const channel of new Set(batch.items.map((item) => item.channel)))
+      for (const channel of new Set(jobs.map((item) => item.channel)))
         history.jobs.push({ worker: name, channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
       this.#app.ask<true>((api, done) => api.acknowledge(batch.receipt, done, failed), onAcknowledged);
     };

@@ -17,6 +17,7 @@ export interface GroupHabits {
   readonly whenFull: WhenFull;
   /** Set if the group also reads the channels of failing jobs, which then wait this long for a retry. */
   readonly backoffMs?: number | undefined;
+  readonly delayMs?: number | undefined;
   /** For each worker, the numbers of the only nodes that it asks. By default it asks all. */
   readonly nodesOfWorkers?: readonly (readonly number[])[] | undefined;
 }
@@ -57,14 +58,15 @@ export class ManyReaders {
     this.#read(this.#newApp(this.#begin({ user, by: 'pattern' })), after, restarts);
   }
 
-  addGroup({ renews, idleMs, whenFull, backoffMs, nodesOfWorkers }: GroupHabits): void {
+  addGroup({ renews, idleMs, whenFull, backoffMs, delayMs, nodesOfWorkers }: GroupHabits): void {
     const [ports, random] = [this.#ports, this.#random];
-    const readings = this.#begin({ user: 'a group', by: 'group', refuses: whenFull === 'refuse' });
+    const readings = this.#begin({ user: 'a group', by: 'group', refuses: whenFull === 'refuse', delayMs });
     const plan: GroupPlan = {
       match: this.#match,
       leaseMs: renews ? GROUP_LEASE_MS : LEASE_MS.fixed,
       whenFull,
       ...(backoffMs !== undefined && { match: '*', backoffMs }),
+      ...(delayMs !== undefined && { delayMs }),
     };
     const setup = { ports, random, plan, renews, history: this.#history, isCalm: () => this.#isCalm };
     const startWorkers = (): void => {
@@ -90,7 +92,7 @@ export class ManyReaders {
     for (const reading of this.#readings) reading.endedAt = this.#ports.now();
   }
 
-  #begin(reader: Pick<ReaderRecord, 'user' | 'by' | 'refuses'>): ReaderRecord[] {
+  #begin(reader: Pick<ReaderRecord, 'user' | 'by' | 'refuses' | 'delayMs'>): ReaderRecord[] {
     const readings = newReadings(reader, this.#channels, this.#ports.now());
     this.#readings.push(...readings);
     this.#history.readings.push(...readings);

@@ -1,5 +1,6 @@
 /** The rules of progress: whenever enough nodes can be reached, callers and readers are served soon, or get an error that says why. */
 import type { ChannelModel } from './channel-model.js';
+import { longestDelayMs } from './delays.js';
 import {
   describeReading,
   describeWrite,
@@ -74,14 +75,15 @@ export class ProgressRules {
     });
     const activeBy = dueAfter(reading.calledAt);
     if (Math.min(subscribedAt, endedAt) > activeBy) return yield late(activeBy, 'was not active');
+    const delayMs = longestDelayMs(this.#history, reading);
     for (const write of channel.stored) {
       if (write.kind !== 'publish' || write.calledAt <= subscribedAt) continue;
       // `no-silent-hole` judges a message for which neither comes
       const own = events.find((event) => event.type === 'message' && event.text === write.text);
       const gap = events.find(({ type, at }) => type === 'gap' && at >= write.calledAt);
       const servedAt = Math.min(own?.at ?? NEVER, gap?.at ?? NEVER);
-      if (servedAt === NEVER || servedAt <= write.returnedAt + DELIVERY_MS) continue;
-      const time = dueAfter(this.#sentAt(write));
+      if (servedAt === NEVER || servedAt <= write.returnedAt + delayMs + DELIVERY_MS) continue;
+      const time = dueAfter(this.#sentAt(write) + delayMs);
       if (servedAt > time && !channel.mayBeDeleted(write, servedAt))
         return yield late(time, `had not got ${describeWrite(write)}, but waited until ${seconds(servedAt)}`);
     }

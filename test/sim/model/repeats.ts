@@ -27,7 +27,7 @@ export class JobRepeats {
     if (channel.mayBeStoredTwice(job) || channel.writes.some((other) => hasSameId(other, job))) return true;
     // while many nodes are away, a lease may be lost before it ends
     if (finishedAt > repeat.at) return this.#timeline.isDivided(askedAt, repeat.at);
-    return this.#wasOnBothSides([...earlier, repeat]) || this.#mayMissAcknowledgement(finishedAt, repeat);
+    return this.#wasOnBothSides(job, [...earlier, repeat]) || this.#mayMissAcknowledgement(finishedAt, repeat);
   }
 
   #wasRolledBack(from: number, to: number): boolean {
@@ -44,13 +44,14 @@ export class JobRepeats {
   }
 
   /** During one partition, the job was handed out or acknowledged on each side. A node that is not known may be on either. */
-  #wasOnBothSides(deliveries: readonly ReaderEvent[]): boolean {
+  #wasOnBothSides(job: Write, deliveries: readonly ReaderEvent[]): boolean {
     const calls = deliveries.flatMap(({ at, lease }, i) => {
       const { askedAt = at, givenBy, finishedAt, finishedBy } = lease ?? {};
       const handout = { node: givenBy, from: askedAt, to: at };
       const isFinished = finishedAt !== undefined && i < deliveries.length - 1;
       return isFinished ? [handout, { node: finishedBy, from: at, to: finishedAt }] : [handout];
     });
+    calls.push(...this.#history.droppedJobs.filter(({ text }) => text === job.text));
     const cuts = this.#history.outages.filter(({ kind }) => kind === 'unreachable');
     return cuts.some(({ nodes, from, to }) => {
       const during = calls.filter((call) => call.to >= from && call.from <= to + this.#settings.meetMs);

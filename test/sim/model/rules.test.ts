@@ -89,6 +89,11 @@ class Story {
     return this;
   }
 
+  stepsClocks(at: number, by: number): this {
+    this.history.clockSteps.push({ at: at * 1_000, ms: by * 1_000 });
+    return this;
+  }
+
   losesJournalsFrom(from: number, at: number): this {
     this.history.addRollback({ to: 'journals', lostFrom: from * 1_000, at: at * 1_000 });
     return this;
@@ -219,6 +224,11 @@ const whileDown = (nodes: string, ...got: string[]) =>
 /** It is answered so soon that only one owner can have stored it. */
 const job = () => story().write(1, 'publish', 'x', { returnedAt: 1_002 });
 const failing = () => story().write(1, 'publish', 'f', { channel: 'failing:1' });
+/** A group with a delay of 30 s gets the job of second 1 at this time. */
+const delayedUntil = (at: number) =>
+  job()
+    .works(at, at + 1, 'a')
+    .reads({ delayMs: 30_000 });
 const deleted = () => one().write(2, 'delete', 'd', { target: 'x' });
 const cleared = () => one().write(2, 'clear', 'c');
 const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
@@ -747,6 +757,21 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     failing().fails([2, 31]),
     failing().fails([2, 32]),
     failing().fails([2, 6], false),
+  ],
+  [
+    'a job comes before its delay is over, unless clocks were stepped by that much',
+    'job-waits',
+    delayedUntil(29).stepsClocks(5, 1),
+    delayedUntil(31),
+    delayedUntil(29).stepsClocks(5, 3),
+  ],
+  ['a step of the clocks follows a job that came too early', 'job-waits', delayedUntil(29).stepsClocks(50, 300)],
+  [
+    'a job comes over 10 s after its delay, unless clocks were stepped by that much',
+    'served-soon',
+    delayedUntil(42),
+    delayedUntil(40),
+    delayedUntil(42).stepsClocks(5, -3),
   ],
   ['a failing job is never tried', 'work-is-kept', failing(), failing().fails([2])],
   [

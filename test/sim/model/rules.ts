@@ -1,5 +1,6 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
 import { ChannelModel, edits, hasSameId, LATE_MS, messageIdOf, removalsFillAt } from './channel-model.js';
+import { judgeDelay } from './delays.js';
 import { Excused } from './excuses.js';
 import { judgeFailingJobs } from './failing-jobs.js';
 import { GapRules } from './gaps.js';
@@ -73,6 +74,7 @@ class Judge {
       readings,
       rollbacks,
       damagedAt: history.damagedAt,
+      clockSteps: history.clockSteps,
       timeline: this.#timeline,
       work: this.#work,
       excused,
@@ -86,6 +88,7 @@ class Judge {
       for (const reading of channel.readings) {
         this.#checkReading(channel, reading);
         this.violations.push(...progress.ofReading(channel, reading), ...gaps.ofReading(channel, reading));
+        this.violations.push(...judgeDelay(history, reading, this.#writes));
       }
     }
     for (const read of reads) this.#checkRead(read);

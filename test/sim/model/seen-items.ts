@@ -23,7 +23,7 @@ export function eventsOf(message: WireMessage): SeenItem['events'] {
 }
 
 export function newReadings(
-  reader: Pick<ReaderRecord, 'user' | 'by' | 'refuses'>,
+  reader: Pick<ReaderRecord, 'user' | 'by' | 'refuses' | 'delayMs'>,
   channels: readonly string[],
   calledAt: number,
 ): ReaderRecord[] {

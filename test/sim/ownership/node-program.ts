@@ -79,7 +79,7 @@ export class NodeProgram implements Program {
           url: options.advertise ?? ports.url,
           weight: 1 + (ports.host % 3),
           zone: ports.host % 2 === 0 ? 'a' : 'b',
-          version: '1.0.0',
+          version: '2.0.0',
           seeds: options.seeds.filter((url) => url !== ports.url),
           omitsOwnSeed: options.seeds.includes(ports.url),
           bootstrap: options.bootstrap ?? false,

@@ -20,6 +20,10 @@ export function releaseOf({ version }: MemberRecord): string {
   return version.split('+')[0]!;
 }
 
+export function runsFirstRelease(record: MemberRecord): boolean {
+  return releaseOf(record).startsWith('1.');
+}
+
 /** Returns '' if the member has no label. All such members count as one deployment. */
 export function deploymentOf({ version }: MemberRecord): string {
   return version.split('+')[1] ?? '';

@@ -300,16 +300,9 @@ export class LocalReads {
     return start;
   }
 
-  /**
-   * History lists no message before this index. Those are cleared, or an earlier owner has removed them and accepted
-   * one of their ids again, while this node delays trimming for a group (log/retention/work-release.ts).
-   */
+  /** History lists no message before this index, because those are cleared. */
   #startOfHistory(channel: Channel): number {
-    const { entries, deduplicator, holds } = this.#store;
-    const keptFrom = holds.keptFrom(channel);
-    const hasGroup = keptFrom < Number.POSITIVE_INFINITY;
-    const afterRemoved = hasGroup ? Math.min(deduplicator.removedByOwnerUpTo(channel) + 1, keptFrom) : 0;
-    return entries.indexOfStamp(channel, Math.max(channel.clearedStamp, afterRemoved));
+    return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
   }
 
   /** History shows a message with the data of its newest edit, so that is the length that counts. */

@@ -1,33 +1,27 @@
-/** The calls of apps and workers about groups. Any node takes them, and passes them to the node that owns the group. */
+/** The calls of apps and workers about groups. Any node takes them, and asks the owners that they concern. */
 
-import { HalodError } from '../../../base/errors.js';
+import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
+import { GROUP_PREFIX } from '../../../wire/client/groups.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { checkChannel } from '../../../wire/names.js';
-import type { PatternItem } from '../../../wire/peer/pattern-items.js';
-import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
-import { parsePlace } from '../../../wire/position/pattern-position.js';
-import type { LoneStart } from '../../cluster/lone-start.js';
-import { isOfSource } from '../../delivery/grants.js';
-import type { ClusterHealth } from '../../log/health.js';
+import type { Hold } from '../../../wire/peer/holds.js';
+import type { JobReport, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { deletedHold, NO_DETAILS, newHold } from '../../log/storage/work/hold-merge.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
-import type { Patterns } from '../patterns/patterns.js';
-import { ASK_AGAIN, mapResult, NO_ANSWER, type PatternRequest, type RequestParts } from '../patterns/requests.js';
-import { attemptSettingsOf, retriesOf } from './attempts.js';
-import { DeadLetterRetry, type RetriedPage, type RetryParts } from './dead-letter-retry.js';
-import { checkGroupName, GROUP_PREFIX, mismatchOf, withRetryChannel } from './names.js';
-import type { GroupSettings, StorageParts } from './storage.js';
+import { ASK_AGAIN, gather, mapResult, NO_ANSWER } from '../patterns/requests.js';
+import { DeadLetterRetry, type RetriedPage } from './dead-letter-retry.js';
+import { Fetch, type WorkBatch, type WorkerTerms } from './fetch.js';
+import { Fetcher, type FetcherPorts } from './fetcher.js';
+import type { HoldSpread } from './hold-spread.js';
+import { type Migration, PAUSED } from './migration.js';
+import { checkChoice, checkGroupName, mismatchOf, notFound } from './names.js';
+import type { GroupParts } from './parts.js';
+import { parseReceipt, type Receipt } from './receipt.js';
+import { changedSettings, type GroupSettings, settingsOf } from './settings.js';
 
-const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: false };
-/**
- * A choice without messages, which is read to find the current position. That position is the same for all channels,
- * and a stream of the group's own channels would first have to read their whole backlog.
- */
-const NO_MESSAGES: ChannelChoice = { names: [GROUP_PREFIX], isLiteral: true };
-/** A long wait is made of several requests of this length, so that a silent owner is noticed within `TIMEOUTS.groupCallMs`. */
-const OWNER_WAIT_MS = 3_000;
-/** A group that is created within this time begins at the present position, which unlike a time needs no clocks to agree. */
+/** A group that is created within this time begins after the owners' last entries, which unlike a time needs no clocks to agree. */
 const PROMPT_CREATION_MS = 50;
 const LEASE_LOST = new HalodError('lease-lost', 'the lease has ended, and its messages may be with another worker');
 
@@ -38,129 +32,200 @@ export interface GroupChange extends GroupSettings {
 
 export interface GroupStatus extends GroupSettings {
   readonly name: string;
-  /** The node that owns the group. */
+  /** The node that reports the group's metrics. */
   readonly node: NodeId;
-  /** Messages that are not acknowledged, including those that workers have now. */
+  /** Messages that are due and not acknowledged, including those that workers have now. */
   readonly lag: number;
   readonly leased: number;
   /** The number of dead letters since the group was created. */
   readonly setAside: number;
 }
 
-export interface WorkBatch {
-  /** Messages and gaps. An acknowledgement names them by their indexes here. Empty if the wait is over. */
-  readonly items: readonly PatternItem[];
-  readonly receipt: string;
-  readonly leaseMs: number;
-  /** The attempt number of each item, starting at 1. Absent if there are no items. */
-  readonly attempts?: readonly number[] | undefined;
-}
-
-/** The attempt number of a gap that only fills the index of a deleted message in a repeated batch. */
-export const NO_ATTEMPT = 0;
-
-/** The items to send to the worker, without the gaps that are only placeholders for deleted messages. */
-export function itemsForWorker({ items, attempts }: WorkBatch): PatternItem[] {
-  return items.filter((_, i) => attempts?.[i] !== NO_ATTEMPT);
-}
-
-/** The options that a worker can pass when it asks for a batch. */
-export interface WorkerTerms {
-  /** An idempotency key. A retry with the same id, at any node, gets the same batch until the batch is renewed or acknowledged. */
-  readonly id?: string | undefined;
-  /** Overrides the group's lease duration for this batch. */
-  readonly leaseMs?: number | undefined;
-  /** The maximum number of channels in the batch. */
-  readonly concurrency?: number | undefined;
-  /** The call is refused if the group reads other channels. */
-  readonly choice?: ChannelChoice | undefined;
-}
-
-/** Indexes of a batch's items. Without `done`, every item that has not failed is done. Items that are not done are handed out again. */
+/** Indexes of a batch's messages. Without `done`, every message that has not failed is done. The others are handed out again. */
 export interface Acknowledgement {
   readonly receipt: string;
   readonly done?: readonly number[] | undefined;
   readonly failed?: readonly number[] | undefined;
 }
 
-/** The items in `keep` stay leased. All others leave the lease, and only those in `done` count as processed. */
+/** The messages that no list names stay leased. */
 export interface BatchRenewal extends Acknowledgement {
-  readonly keep: readonly number[];
+  readonly returned?: readonly number[] | undefined;
 }
 
-interface CallParts extends RequestParts, RetryParts, StorageParts {
-  readonly health: ClusterHealth;
-  readonly loneStart: Pick<LoneStart, 'awaitsHistory'>;
+interface CallParts extends GroupParts {
+  readonly holdSpread: HoldSpread;
+  readonly groups: { readonly migration: Pick<Migration, 'isUpgrading'> };
 }
 
-type GroupRequest = Extract<PatternRequest, { group: string }>;
-type GroupAnswer = PatternMessageOf<'group-answer'>;
+type Settled = PatternMessageOf<'group-settled'>;
 
 /** Each method throws a HalodError if its arguments are not valid. Numbers must be whole and not negative. */
 export class GroupCalls {
   readonly #parts: CallParts;
-  readonly #patterns: Patterns;
-  /** The number of unanswered requests that give a batch back, or whose worker has gone. */
+  readonly #fetchers = new Map<string, Fetcher>();
+  readonly #fetcherPorts: FetcherPorts;
+  /** The number of unanswered requests that give a batch back. */
   #pendingReturns = 0;
 
-  constructor(parts: CallParts, patterns: Patterns) {
+  constructor(parts: CallParts) {
     this.#parts = parts;
-    this.#patterns = patterns;
+    this.#fetcherPorts = {
+      refusal: () => this.#refusal(),
+      unreportedLossOf: (hold) => this.#unreportedLossOf(hold),
+      giveBack: (group, receipt, count) => this.#giveBack(group, receipt, count),
+    };
   }
 
-  /** Whether a batch that no worker will receive may still be leased through this node. */
-  get isReturningBatches(): boolean {
-    return this.#pendingReturns > 0;
+  #holdOf(group: string): Hold | undefined {
+    return this.#parts.channels.store.holds.backlogOf(group)?.hold;
   }
 
-  /**
-   * Creates a group that starts at the current position. If the group exists with the same channels, only the given
-   * settings change. A `leaseMs` of 0 counts as not given.
-   */
+  #refusal(): ErrorBody | null {
+    return this.#parts.groups.migration.isUpgrading ? PAUSED : this.#parts.patterns.requests.refusal();
+  }
+
+  // groups
+
+  /** Creates a group that starts now. If the group exists with the same channels, only the given settings change. */
   put(group: string, change: GroupChange, answer: ResultCallback<GroupSettings>): void {
-    const { choice, leaseMs, whenFull, lookbackMs } = change;
     checkGroupName(group);
-    checkChoice(choice);
+    checkChoice(change.choice);
     const askedAt = this.#parts.slices.now;
-    this.names((names) => {
-      if (!names.ok) return answer(names);
-      if (names.value.length >= LIMITS.groupsMax && !names.value.includes(group)) {
-        const error = new HalodError('bad-request', `a cluster has at most ${LIMITS.groupsMax} groups; delete one`);
-        return answer(failure(error));
-      }
-      this.#patterns.reads.read({ choice: NO_MESSAGES, after: 'now', limit: 1, waitMs: 0 }, (page) => {
-        if (!page.ok) return answer(page);
-        // the read has found the present position, at which a new group begins
-        const request = {
-          type: 'group-put',
-          group,
-          choice,
-          leaseMs,
-          whenFull: whenFull ?? null,
-          retries: retriesOf(change),
-          since: this.#beginningOf(askedAt, lookbackMs),
-          after: parsePlace(page.value.position),
-        } as const;
-        this.#call(this.#unlessStale(askedAt, request), mapResult(answer, settingsOf));
-      });
-    });
+    const holdAt = (stamp: number): Hold | HalodError => {
+      const hold = this.#holdOf(group) ?? this.#createHold(group, change, askedAt, stamp);
+      if (hold instanceof HalodError) return hold;
+      const details = hold.details!;
+      const settings = changedSettings(details.settings, change, stamp);
+      return mismatchOf(group, hold.choice, change.choice) ?? { ...hold, details: { ...details, settings } };
+    };
+    this.#change(group, holdAt, mapResult(answer, settingsOf));
   }
 
-  /** Undefined for the present position. Finding that can take a second while a cluster forms. */
-  #beginningOf(askedAt: number, lookbackMs: number | undefined): number | undefined {
-    const isPrompt = lookbackMs === 0 && this.#parts.slices.now - askedAt < PROMPT_CREATION_MS;
-    if (lookbackMs === undefined || isPrompt) return undefined;
+  #createHold(group: string, { choice, lookbackMs }: GroupChange, askedAt: number, stamp: number): Hold | HalodError {
+    const { channels, clock, slices } = this.#parts;
+    const { holds } = channels.store;
+    if ([...holds.backlogs].length >= LIMITS.groupsMax)
+      return new HalodError('bad-request', `a cluster has at most ${LIMITS.groupsMax} groups; delete one`);
+    const deleted = holds.byGroup.get(group);
+    const { version: deletedAt = 0 } = deleted ?? {};
+    const isPrompt = lookbackMs === undefined || (lookbackMs === 0 && slices.now - askedAt < PROMPT_CREATION_MS);
     // stamps tell only the millisecond, and a message of the same one may have come before the call
-    return Math.max(1, this.#parts.channels.store.stampAt(askedAt - lookbackMs + 1));
+    const wanted = isPrompt ? stamp : channels.store.stampAt(askedAt - lookbackMs + 1);
+    // what precedes a deletion was handled or given up
+    const from = Math.min(stamp, Math.max(wanted, deletedAt + 1, Math.floor(clock.beganAt * STAMPS_PER_MS)));
+    return newHold(
+      group,
+      choice,
+      { version: stamp, from },
+      { deletedAt, isMigrated: deleted?.details?.isMigrated ?? false },
+    );
   }
 
   /** Deleting a group that does not exist succeeds too. */
   delete(group: string, answer: ResultCallback<void>): void {
     checkGroupName(group);
-    this.#call(this.#unlessStale(this.#parts.slices.now, { type: 'group-delete', group }), (result) =>
-      answer(result.ok || result.error.code === 'not-found' ? { ok: true, value: undefined } : result),
+    const holdAt = (stamp: number): Hold => {
+      const known = this.#parts.channels.store.holds.byGroup.get(group);
+      return deletedHold(group, stamp, (known?.details ?? NO_DETAILS).isMigrated);
+    };
+    this.#change(group, holdAt, withoutValue(answer));
+  }
+
+  /**
+   * Changes a group's hold in two rounds. After the first, this node has the hold that any owner has, and knows a stamp
+   * that is later than all entries. After the second, all owners have stored the new hold, and use later stamps.
+   */
+  #change(group: string, holdAt: (stamp: number) => Hold | HalodError, answer: ResultCallback<Hold>): void {
+    const { health, slices, holdSpread } = this.#parts;
+    const askedAt = slices.now;
+    this.#learnHolds(group, (stamp) => {
+      if (!stamp.ok) return answer(stamp);
+      // after a stall or a partition, the caller may have made later changes at another node
+      if (health.mayBeOutdated(askedAt, slices.now)) return answer({ ok: false, error: NO_ANSWER });
+      const changed = holdAt(stamp.value);
+      if (changed instanceof HalodError) return answer(failure(changed));
+      const hold = holdSpread.publish(changed);
+      const stored = mapResult(answer, () => hold);
+      this.#parts.patterns.requests.askOwners(
+        (iteration) => ({ type: 'group-hold', iteration, hold }) as const,
+        stored,
+      );
+    });
+  }
+
+  /** Answers with a new stamp once this node has the holds of all owners, and the group does not wait for its migration. */
+  #learnHolds(group: string, answer: ResultCallback<number>): void {
+    const { patterns, channels, slices } = this.#parts;
+    const attempt = (done: ResultCallback<number>): void => {
+      const refusal = this.#refusal();
+      if (refusal !== null) return done({ ok: false, error: refusal });
+      const onAnswers: ResultCallback<PatternMessageOf<'group-held'>[]> = (result) => {
+        if (!result.ok) return done(result);
+        const hold = this.#holdOf(group);
+        if (hold !== undefined && hold.details === undefined) return done({ ok: false, error: ASK_AGAIN });
+        done({
+          ok: true,
+          value: 1 + Math.max(channels.stampToClose(0, slices.now), ...result.value.map(({ stamp }) => stamp)),
+        });
+      };
+      patterns.requests.askOwners(
+        (iteration: string) => ({ type: 'group-hold', iteration, hold: null }) as const,
+        onAnswers,
+        {
+          timeoutMs: TIMEOUTS.groupCallMs,
+        },
+      );
+    };
+    patterns.requests.retry(attempt, answer, TIMEOUTS.groupCallMs);
+  }
+
+  /** Calls `then` with the group's hold. Only if this node has none does it ask the owners. */
+  #withHold<T>(group: string, answer: ResultCallback<T>, then: (hold: Hold) => void): void {
+    const [known, refusal] = [this.#holdOf(group), this.#refusal()];
+    if (refusal !== null) return answer({ ok: false, error: refusal });
+    if (known?.details !== undefined) return then(known);
+    this.#learnHolds(group, (result) => {
+      const hold = this.#holdOf(group);
+      if (!result.ok) answer(result);
+      else if (hold !== undefined) then(hold);
+      else answer(failure(notFound(group)));
+    });
+  }
+
+  status(group: string, answer: ResultCallback<GroupStatus>): void {
+    checkGroupName(group);
+    const { patterns, placement } = this.#parts;
+    this.#withHold(group, answer, (hold) => {
+      const statusOf = (counts: PatternMessageOf<'group-counted'>[]): GroupStatus => ({
+        name: group,
+        ...settingsOf(hold),
+        node: placement.ownerOf(placement.slotOf(GROUP_PREFIX + group))!,
+        lag: counts.reduce((sum, { lag }) => sum + lag, 0),
+        leased: counts.reduce((sum, { leased }) => sum + leased, 0),
+        setAside: Math.max(...counts.map(({ deadLetters }) => deadLetters)),
+      });
+      const request = (iteration: string) => ({ type: 'group-count', iteration, group }) as const;
+      patterns.requests.askOwners(request, mapResult(answer, statusOf), { timeoutMs: TIMEOUTS.groupCallMs });
+    });
+  }
+
+  names(answer: ResultCallback<string[]>): void {
+    const { holds } = this.#parts.channels.store;
+    const names = (): string[] => [...holds.backlogs].map(({ group }) => group).sort();
+    if (this.#parts.groups.migration.isUpgrading) answer({ ok: true, value: names() });
+    else this.#learnHolds('', mapResult(answer, names));
+  }
+
+  /** Hands a page of the group's dead letters back to it. `cursor` is '' for the first. */
+  retry(group: string, cursor: string, answer: ResultCallback<RetriedPage>): void {
+    checkGroupName(group);
+    this.#withHold(group, answer, ({ choice }) =>
+      new DeadLetterRetry(this.#parts, group, choice).movePage(cursor, answer),
     );
   }
+
+  // batches
 
   /** Leases up to `limit` messages. Call the returned function if the worker disconnects, so that another worker gets them. */
   next(
@@ -174,177 +239,140 @@ export class GroupCalls {
     if (terms.id !== undefined && !/^[\w-]{1,36}$/.test(terms.id))
       throw new HalodError('bad-id', 'the id of a call has 1 to 36 letters, digits and the signs _ -');
     const { slices, core } = this.#parts;
-    const receipt = core.newId();
-    const { id = '', leaseMs = 0, concurrency = 0, choice } = terms;
-    const worker = { id, leaseMs, concurrency: Math.min(concurrency, LIMITS.patternPageMax) };
-    const request = {
-      type: 'group-next',
-      group,
-      receipt,
-      limit: Math.min(limit, LIMITS.patternPageMax),
-      worker,
-    } as const;
     const waitsUntil = slices.now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
-    let isWanted = true;
-    const end: ResultCallback<WorkBatch> = (result) => {
-      isWanted = false;
-      answer(result);
-    };
-    const ask = (): void => {
-      const endsAt = Math.min(waitsUntil, slices.now + OWNER_WAIT_MS);
-      this.#call(() => ({ ...request, waitMs: isWanted ? Math.max(0, Math.ceil(endsAt - slices.now)) : 0 }), onResult);
-    };
-    const onResult: ResultCallback<GroupAnswer> = (result) => {
-      const mismatch = result.ok && choice !== undefined ? mismatchOf(group, result.value.choice, choice) : null;
-      const mayHaveLease = result.ok ? result.value.items.length > 0 : result.error.retry;
-      if (mayHaveLease && (!isWanted || !result.ok || mismatch !== null)) this.#giveBack(group, receipt);
-      if (!isWanted) return void this.#pendingReturns--;
-      if (!result.ok) return end(result);
-      if (mismatch !== null) return end(failure(mismatch));
-      const { items, leaseMs, batch } = result.value;
-      // a worker does not acknowledge a batch that looks empty, so its lease would block the channels until it expires
-      if (batch?.attempts.every((attempt) => attempt === NO_ATTEMPT)) this.#giveBack(group, receipt);
-      if (items.length === 0 && slices.now < waitsUntil) ask();
-      else end({ ok: true, value: { items, leaseMs, receipt, ...batch } });
-    };
-    ask();
-    return () => {
-      if (!isWanted) return;
-      isWanted = false;
-      this.#pendingReturns++;
-      this.#giveBack(group, receipt);
-    };
+    const fetch = new Fetch(core.newId(), terms, Math.min(limit, LIMITS.patternPageMax), waitsUntil, answer);
+    const fetcher = this.#fetchers.get(group) ?? this.#addFetcher(group);
+    fetcher.add(fetch);
+    return () => fetcher.withdraw(fetch);
   }
 
-  /** Releases the receipt's batch, or ends its request if that still waits at the owner. */
-  #giveBack(group: string, receipt: string): void {
-    const ack = { type: 'group-ack', group, receipt, done: [], failed: [], keep: [], isUndelivered: true } as const;
+  #addFetcher(group: string): Fetcher {
+    for (const [name, { isIdle }] of this.#fetchers)
+      if (isIdle && this.#holdOf(name) === undefined) this.#fetchers.delete(name);
+    const fetcher = new Fetcher(this.#parts, this.#fetcherPorts, group);
+    this.#fetchers.set(group, fetcher);
+    return fetcher;
+  }
+
+  onWake(owner: NodeId, { group, offer }: PatternMessageOf<'group-wake'>): void {
+    this.#fetchers.get(group)?.onWake(owner, offer);
+  }
+
+  onPeerReset(peer: NodeId): void {
+    if (this.#fetchers.size > 0 && this.#parts.placement.owners().includes(peer)) this.forgetOffers();
+  }
+
+  /** Call it when a table or a group has changed. */
+  forgetOffers(): void {
+    for (const fetcher of this.#fetchers.values()) fetcher.forgetOffers();
+  }
+
+  /** Whether a batch that no worker will receive may still be leased through this node. */
+  get isReturningBatches(): boolean {
+    return this.#pendingReturns > 0 || this.#fetchers.values().some(({ hasAbandonedTakes }) => hasAbandonedTakes);
+  }
+
+  /** It goes to all owners, because this node may not know the slots, which may also have moved. */
+  #giveBack(group: string, receipt: string, count: number): void {
+    if (this.#holdOf(group) === undefined || this.#refusal() !== null) return;
     this.#pendingReturns++;
-    this.#call(
-      () => ack,
+    this.#parts.patterns.requests.askOwners(
+      (iteration) => ({ type: 'group-return', iteration, group, receipt, count }) as const,
       () => this.#pendingReturns--,
+      { timeoutMs: TIMEOUTS.groupCallMs },
     );
+  }
+
+  /** A restore or damaged journals may have lost jobs of any channel. So may the hold of 1.0.0 report. */
+  #unreportedLossOf({ version, lostUpTo, details }: Hold): number {
+    const { faults } = this.#parts.channels.store;
+    const stamp = Math.max(lostUpTo, faults.lostUpTo, faults.stampOf({ kind: 'restored' }));
+    return details !== undefined && stamp > Math.max(version, details.reportedUpTo) ? stamp : 0;
   }
 
   /** It also succeeds if the receipt was acknowledged before, or its messages have gone to another worker. */
-  acknowledge(group: string, { receipt, done, failed = [] }: Acknowledgement, answer: ResultCallback<void>): void {
+  acknowledge(group: string, { receipt: text, done, failed }: Acknowledgement, answer: ResultCallback<void>): void {
     checkGroupName(group);
-    checkReceipt(receipt, done ?? [], failed);
-    this.#call(() => ({ type: 'group-ack', group, receipt, done: done ?? null, failed }), withoutValue(answer));
+    const receipt = parseReceipt(text, this.#parts.options.table.slots);
+    const reports = reportsOf(receipt, done === undefined ? 'done' : 'returned', { done, failed });
+    this.#settle(group, receipt, { reports, ofGaps: 'done', timeoutMs: TIMEOUTS.groupCallMs }, withoutValue(answer));
   }
 
   /** Restarts the lease, and answers with its duration. */
-  renew(group: string, { receipt, keep, done = [], failed = [] }: BatchRenewal, answer: ResultCallback<number>): void {
+  renew(group: string, { receipt: text, done, failed, returned }: BatchRenewal, answer: ResultCallback<number>): void {
     checkGroupName(group);
-    checkReceipt(receipt, keep, done, failed);
-    const onResult: ResultCallback<GroupAnswer> = (result) => {
-      if (!result.ok) answer(result);
-      else if (result.value.batch === undefined && keep.length > 0) answer(failure(LEASE_LOST));
-      else answer({ ok: true, value: result.value.leaseMs });
-    };
-    const { loneStart, slices } = this.#parts;
-    // a node that has just started alone takes longer than `renewalMs` to say that it has no such group
-    const isQuick = done.length + failed.length === 0 && !loneStart.awaitsHistory(slices.now);
-    const timeoutMs = isQuick ? TIMEOUTS.renewalMs : TIMEOUTS.groupCallMs;
-    this.#call(() => ({ type: 'group-ack', group, receipt, done, failed, keep }), onResult, timeoutMs);
-  }
-
-  status(group: string, answer: ResultCallback<GroupStatus>): void {
-    checkGroupName(group);
-    this.#call(
-      () => ({ type: 'group-status', group }),
-      (result) => {
-        if (!result.ok) return answer(result);
-        const { choice, upTo, open, leased, setAside } = result.value;
-        const status = { name: group, ...settingsOf(result.value), node: this.#ownerOf(group)!, leased, setAside };
-        const onCounted = mapResult(answer, (unread: number) => ({ ...status, lag: open + unread }));
-        this.#patterns.questions.count(withRetryChannel(group, choice), upTo, onCounted);
-      },
-    );
-  }
-
-  /** Hands a page of the group's dead letters back to it. `cursor` is '' for the first. */
-  retry(group: string, cursor: string, answer: ResultCallback<RetriedPage>): void {
-    checkGroupName(group);
-    const onHeld: ResultCallback<GroupSettings> = (result) => {
+    const receipt = parseReceipt(text, this.#parts.options.table.slots);
+    const reports = reportsOf(receipt, 'kept', { returned, done, failed });
+    // a renewal without outcomes rarely needs a write
+    const timeoutMs = reports.every((report) => report === 'kept') ? TIMEOUTS.renewalMs : TIMEOUTS.groupCallMs;
+    this.#settle(group, receipt, { reports, ofGaps: done === undefined ? 'kept' : 'done', timeoutMs }, (result) => {
       if (!result.ok) return answer(result);
-      new DeadLetterRetry(this.#parts, this.#patterns.reads, group, result.value.choice).movePage(cursor, answer);
-    };
-    // writing the settings revives an abandoned group, whose jobs would not be kept
-    this.#call(
-      () => ({ type: 'group-status', group }),
-      (result) => (result.ok ? this.put(group, { choice: result.value.choice, leaseMs: 0 }, onHeld) : answer(result)),
-    );
-  }
-
-  names(answer: ResultCallback<string[]>): void {
-    this.#collectNames(0, [], answer);
-  }
-
-  #collectNames(fromSlot: number, found: readonly string[], answer: ResultCallback<string[]>): void {
-    this.#patterns.questions.list(ALL_GROUPS, fromSlot, (result) => {
-      if (!result.ok) return answer(result);
-      const names = found.concat(result.value.names.map((channel) => channel.slice(GROUP_PREFIX.length)));
-      if (result.value.toSlot < this.#parts.options.table.slots) this.#collectNames(result.value.toSlot, names, answer);
-      else answer({ ok: true, value: names.sort() });
+      const durationMs = Math.max(0, ...result.value.map((settled) => settled.durationMs));
+      const isLost = durationMs === 0 || result.value.some(({ hasExpired }) => hasExpired);
+      const hold = this.#holdOf(group);
+      if (hold === undefined || (isLost && reports.includes('kept'))) answer(failure(LEASE_LOST));
+      else answer({ ok: true, value: durationMs || settingsOf(hold).leaseMs });
     });
   }
 
-  #ownerOf(group: string): NodeId | undefined {
-    const { placement } = this.#parts;
-    return placement.ownerOf(placement.slotOf(GROUP_PREFIX + group));
-  }
-
-  /** Drops a change that has waited through a stall or a partition, because its caller may have made later changes at another node. */
-  #unlessStale(askedAt: number, request: GroupRequest): () => GroupRequest | null {
-    const { health, slices } = this.#parts;
-    return () => (health.mayBeOutdated(askedAt, slices.now) ? null : request);
-  }
-
-  /** Asks the group's owner, with retries. `requestNow` creates the request for each attempt, or returns null to give up. */
-  #call(
-    requestNow: () => GroupRequest | null,
-    answer: ResultCallback<GroupAnswer>,
-    timeoutMs: number = TIMEOUTS.groupCallMs,
+  /** Sends each owner the reports about its slots, with retries. */
+  #settle(
+    group: string,
+    { name, items, lossStamp }: Receipt,
+    call: { readonly reports: readonly JobReport[]; readonly ofGaps: JobReport; readonly timeoutMs: number },
+    answer: ResultCallback<Settled[]>,
   ): void {
-    const { health } = this.#parts;
-    let owner: NodeId | undefined;
-    const attempt = (done: ResultCallback<GroupAnswer>): void => {
-      const request = requestNow();
-      if (request === null) return done({ ok: false, error: NO_ANSWER });
-      owner = this.#ownerOf(request.group);
-      if (owner === undefined) return done({ ok: false, error: ASK_AGAIN });
-      this.#patterns.requests.ask(owner, request, done);
+    const { patterns, placement, health } = this.#parts;
+    const reports = items.map(({ slot, number }, i) => ({ slot, number, report: call.reports[i] ?? call.ofGaps }));
+    let owners: (NodeId | undefined)[] = [];
+    const attempt = (done: ResultCallback<Settled[]>): void => {
+      if (this.#holdOf(group) === undefined) return done(failure(notFound(group)));
+      const byOwner = Map.groupBy(reports, ({ slot }) => placement.ownerOf(slot));
+      owners = [...byOwner.keys()];
+      if (byOwner.has(undefined)) return done({ ok: false, error: ASK_AGAIN });
+      if (owners.length === 0) return done({ ok: true, value: [] });
+      const callbackFor = gather(owners.length, done);
+      for (const [i, owner] of owners.entries())
+        patterns.requests.ask(
+          owner!,
+          { type: 'group-settle', group, receipt: name, reports: byOwner.get(owner)! },
+          callbackFor(i),
+        );
     };
-    const explain: ResultCallback<GroupAnswer> = (result) => {
-      const cause =
-        !result.ok && result.error.code === 'timeout' && owner !== undefined && health.whyCannotReach(owner);
+    const explain: ResultCallback<Settled[]> = (result) => {
+      const isTimeout = !result.ok && result.error.code === 'timeout';
+      const cause = isTimeout && owners.map((owner) => owner && health.whyCannotReach(owner)).find(Boolean);
       answer(cause ? failure(cause) : result);
     };
-    this.#patterns.requests.retry(attempt, explain, timeoutMs);
+    this.#withHold(group, answer, (hold) => {
+      if (lossStamp > 0 && call.ofGaps === 'done') this.#onLossReported(hold, lossStamp);
+      patterns.requests.retry(attempt, explain, call.timeoutMs);
+    });
+  }
+
+  #onLossReported(hold: Hold, stamp: number): void {
+    const reportedUpTo = Math.min(stamp, this.#unreportedLossOf(hold));
+    if (reportedUpTo > 0) this.#parts.holdSpread.publish({ ...hold, details: { ...hold.details!, reportedUpTo } });
+  }
+
+  stop(): void {
+    for (const fetcher of this.#fetchers.values()) fetcher.stop();
   }
 }
 
-function settingsOf({ choice, leaseMs, whenFull, retries }: GroupAnswer): GroupSettings {
-  return { choice, leaseMs, whenFull, ...attemptSettingsOf(retries) };
-}
-
-function checkReceipt(receipt: string, ...indexLists: (readonly number[])[]): void {
-  if (!/^[\w-]{1,64}$/.test(receipt))
-    throw new HalodError('bad-request', 'pass the receipt that came with the messages');
-  if (indexLists.some(({ length }) => length > LIMITS.patternPageMax))
-    throw new HalodError('bad-request', `a receipt has at most ${LIMITS.patternPageMax} messages`);
+/** The report for each message of a batch. Later lists win over earlier ones. @throws HalodError `bad-request` */
+function reportsOf({ count }: Receipt, others: JobReport, lists: { readonly [R in JobReport]?: unknown }): JobReport[] {
+  const reports = new Array<JobReport>(count).fill(others);
+  for (const [report, indexes = []] of Object.entries(lists)) {
+    if (!Array.isArray(indexes) || !indexes.every((i) => Number.isInteger(i) && i >= 0 && i < count)) {
+      const rule = `a list of indexes into the ${count} messages of the receipt, beginning at 0`;
+      throw new HalodError('bad-request', `${report} must be ${rule}`);
+    }
+    for (const i of indexes) reports[i] = report as JobReport;
+  }
+  return reports;
 }
 
 function withoutValue(answer: ResultCallback<void>): ResultCallback<unknown> {
   return mapResult(answer, () => undefined);
-}
-
-function checkChoice({ names, isLiteral }: ChannelChoice): void {
-  if (names.length === 0 || names.length > (isLiteral ? LIMITS.groupChannelsMax : 1))
-    throw new HalodError('bad-request', `a group reads one pattern, or 1 to ${LIMITS.groupChannelsMax} channels`);
-  for (const name of names) {
-    checkChannel(name);
-    if (isOfSource(name)) throw new HalodError('forbidden', `only the nodes use the channel ${name}`);
-  }
 }

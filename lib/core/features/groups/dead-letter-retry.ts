@@ -1,26 +1,23 @@
 /**
- * Runs a group's dead letters again, by moving them to its retry channel, which no other group or client can read. A
+ * Runs a group's dead letters again, by moving them to retry channels, which no other group or client can read. A
  * dead letter is deleted only once its copy is committed. The copy has the same id, so a repeated move is a duplicate.
  */
 import { HalodError } from '../../../base/errors.js';
+import { DEAD_LETTER_PREFIX } from '../../../wire/client/groups.js';
 import type { AppendResult, Entry, NewMessage } from '../../../wire/entry/entry.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { comparePlaces, parsePlace } from '../../../wire/position/pattern-position.js';
-import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import { retryChannelOf } from '../../log/storage/work/group-channels.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entryOf } from '../patterns/items.js';
-import type { PatternPage, PatternReads } from '../patterns/reads.js';
-import { gather, mapResult, type RequestParts } from '../patterns/requests.js';
+import type { PatternPage } from '../patterns/reads.js';
+import { gather, mapResult } from '../patterns/requests.js';
 import { Selection } from '../patterns/selection.js';
 import { channelOfJob } from './dead-letters.js';
-import { deadLetterChannelOf, retryChannelOf } from './names.js';
+import type { GroupParts } from './parts.js';
 
 const PAGE_LETTERS = 500;
-
-export interface RetryParts extends Pick<RequestParts, 'slices' | 'core'> {
-  readonly publishRouter: PublishRouter;
-}
 
 export interface RetriedPage {
   readonly retried: number;
@@ -31,14 +28,12 @@ export interface RetriedPage {
 }
 
 export class DeadLetterRetry {
-  readonly #parts: RetryParts;
-  readonly #reads: PatternReads;
+  readonly #parts: GroupParts;
   readonly #group: string;
   readonly #selection: Selection;
 
-  constructor(parts: RetryParts, reads: PatternReads, group: string, choice: ChannelChoice) {
+  constructor(parts: GroupParts, group: string, choice: ChannelChoice) {
     this.#parts = parts;
-    this.#reads = reads;
     this.#group = group;
     this.#selection = new Selection(choice);
   }
@@ -49,7 +44,7 @@ export class DeadLetterRetry {
    */
   movePage(cursor: string, answer: ResultCallback<RetriedPage>): void {
     const [after = '', end = ''] = cursor === '' ? ['now'] : cursor.split(' ');
-    const choice = { names: [deadLetterChannelOf(this.#group)], isLiteral: true };
+    const choice = { names: [DEAD_LETTER_PREFIX + this.#group], isLiteral: true };
     const onPage: ResultCallback<PatternPage> = (page) => {
       if (!page.ok) answer(page);
       else if (cursor === '') this.movePage(`start ${page.value.position}`, answer);
@@ -57,7 +52,7 @@ export class DeadLetterRetry {
     };
     try {
       if (cursor !== '') parsePlace(end);
-      this.#reads.read({ choice, after, limit: PAGE_LETTERS, waitMs: 0 }, onPage);
+      this.#parts.patterns.reads.read({ choice, after, limit: PAGE_LETTERS, waitMs: 0 }, onPage);
     } catch (error) {
       if (!(error instanceof HalodError)) throw error;
       answer(failure(new HalodError('bad-position', 'after must be the `next` of an earlier answer')));
@@ -84,7 +79,7 @@ export class DeadLetterRetry {
 
   /** Answers false if the dead letter is skipped. */
   #move(letter: Entry, answer: ResultCallback<boolean>): void {
-    const { publishRouter, slices, core } = this.#parts;
+    const { publishRouter, slices, core, placement, options } = this.#parts;
     const channel = channelOfJob(letter);
     if (channel === undefined || !this.#selection.includes(channel)) return answer({ ok: true, value: false });
     const publish = (message: Omit<NewMessage, 'user' | 'publisher' | 'seq'>, onStored: () => void): void => {
@@ -97,7 +92,8 @@ export class DeadLetterRetry {
       core.requestFlush();
     };
     const deletion = { channel: letter.channel, explicitId: core.newId(), data: JSON.stringify(letter.id) };
-    publish({ channel: retryChannelOf(this.#group), explicitId: letter.id, data: letter.data }, () =>
+    const retryChannel = retryChannelOf(this.#group, channel, placement.slotOf(channel), options.table.slots);
+    publish({ channel: retryChannel, explicitId: letter.id, data: letter.data }, () =>
       publish({ ...deletion, kind: 'deletion' }, () => answer({ ok: true, value: true })),
     );
   }

@@ -1,80 +1,92 @@
-/** Moves the messages that have had their last try from a group's ledger to its dead-letter channel. */
+/** On an owner: moves the jobs that have had their last try to their group's dead-letter channel. */
 
-import { formatPlace } from '../../../wire/position/pattern-position.js';
-import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import type { AppendResult } from '../../../wire/entry/entry.js';
+import type { Slot } from '../../../wire/ids.js';
+import type { GroupBacklog } from '../../log/storage/work/backlog.js';
+import { slotsOf, type WorkQueue } from '../../log/storage/work/slot-work.js';
 import { deadLetterDataOf } from './dead-letters.js';
-import type { GroupLedger, Task } from './ledger.js';
-import type { LedgerReader } from './ledger-reader.js';
-import { deadLetterChannelOf } from './names.js';
-import type { StorageParts } from './storage.js';
+import { itemOf, queuedAt } from './jobs.js';
+import type { GroupParts } from './parts.js';
+import { type ProgressWriter, SlotChange } from './progress-writer.js';
 
+const IN_FLIGHT_MAX = 16;
+/** A job whose dead letter was refused stays where it is, and is tried again after this time. */
+const RETRY_MS = 1_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 
-interface DeadLetterParts extends StorageParts {
-  readonly publishRouter: PublishRouter;
-}
-
 export class DeadLetterWriter {
-  readonly #parts: DeadLetterParts;
-  readonly #group: string;
-  readonly #channel: string;
-  readonly #ledger: GroupLedger;
-  readonly #onMoved: () => void;
-  readonly #inFlight = new Set<Task>();
-  /** Since when the messages have been waiting for a fresh read, which may show that they were deleted; null if none are. */
-  #awaitsReadSince: number | null = null;
+  readonly #parts: GroupParts;
+  readonly #backlog: GroupBacklog;
+  readonly #writer: ProgressWriter;
+  readonly #checkAgain: (slot: Slot) => void;
+  readonly #inFlight = new Set<WorkQueue>();
+  /** The slots with jobs that have found `#inFlight` full. */
+  readonly #waiting = new Set<Slot>();
   #warnAt = 0;
 
-  constructor(parts: DeadLetterParts, group: string, ledger: GroupLedger, onMoved: () => void) {
+  constructor(parts: GroupParts, backlog: GroupBacklog, writer: ProgressWriter, checkAgain: (slot: Slot) => void) {
     this.#parts = parts;
-    this.#group = group;
-    this.#channel = deadLetterChannelOf(group);
-    this.#ledger = ledger;
-    this.#onMoved = onMoved;
+    this.#backlog = backlog;
+    this.#writer = writer;
+    this.#checkAgain = checkAgain;
   }
 
-  get #now(): number {
-    return this.#parts.slices.now;
-  }
-
-  get awaitsRead(): boolean {
-    return this.#awaitsReadSince !== null;
-  }
-
-  publishDue(reader: Pick<LedgerReader, 'isStaleAt'>): void {
-    const { exhausted } = this.#ledger;
-    this.#awaitsReadSince ??= this.#now;
-    if (exhausted.length > 0 && reader.isStaleAt(this.#awaitsReadSince)) return;
-    this.#awaitsReadSince = null;
-    for (const task of exhausted) this.#publish(task);
-  }
-
-  #publish(task: Task): void {
-    if (this.#inFlight.has(task)) return;
-    this.#inFlight.add(task);
-    const { stamp, rank } = task.item;
-    const data = deadLetterDataOf(task.item);
-    const message = { channel: this.#channel, user: '', publisher: '', seq: 0, data };
-    const done = ({ ok }: { readonly ok: boolean }): void => {
-      this.#inFlight.delete(task);
-      if (!ok) return;
-      this.#ledger.onDeadLetter(task);
-      this.#warn();
-      this.#onMoved();
+  /** Moves the queue's first job. Nothing in the store changes before this returns. */
+  move(queue: WorkQueue): void {
+    if (this.#inFlight.has(queue)) return;
+    if (this.#inFlight.size >= IN_FLIGHT_MAX) return void this.#waiting.add(queue.work.slot.number);
+    this.#inFlight.add(queue);
+    const { timers, channels } = this.#parts;
+    const queued = queuedAt(channels.store, queue, queue.index);
+    const data = deadLetterDataOf(itemOf(channels.store, queue, queued));
+    const slot = queue.work.slot.number;
+    const onResult = (result: AppendResult): void => {
+      // a dead letter is only deleted after it was stored
+      const isStored = result.ok || result.code === 'deleted';
+      timers.after(isStored ? 0 : RETRY_MS, () => {
+        const work = slotsOf(this.#backlog).get(slot);
+        if (isStored && work !== undefined && this.#writer.mayWrite(this.#backlog, slot)) {
+          const change = new SlotChange();
+          change.finish(queued.log, queued.s);
+          this.#writer.write(work, change);
+          this.#warn();
+        }
+        this.#end(queue);
+      });
     };
-    // the id is the same for each attempt, so that a repeated dead letter is recognised as a duplicate
-    const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };
-    this.#parts.publishRouter.publish(request, this.#now);
+    timers.after(0, (now) => {
+      // every owner gives the letter the same id, so that a repeated one is recognised as a duplicate
+      const message = {
+        channel: this.#backlog.deadLetterChannel,
+        explicitId: `${slot}.${queued.log.id}.${queued.s}`,
+        data,
+      };
+      this.#parts.publishRouter.publish(
+        { ...message, user: '', publisher: '', seq: 0, firstTriedAt: now, done: onResult },
+        now,
+      );
+    });
   }
 
-  /** Warns when dead letters are written, because by the time retention drops them it is too late to save them. */
+  #end(queue: WorkQueue): void {
+    this.#inFlight.delete(queue);
+    for (const slot of this.#waiting) {
+      if (this.#inFlight.size >= IN_FLIGHT_MAX) break;
+      this.#waiting.delete(slot);
+      this.#checkAgain(slot);
+    }
+    this.#checkAgain(queue.work.slot.number);
+  }
+
+  /** Warns when dead letters are written, because by the time they expire it is too late to save them. */
   #warn(): void {
-    if (this.#now < this.#warnAt) return;
-    this.#warnAt = this.#now + WARNING_INTERVAL_MS;
-    const { messages, bytes, ageMs } = this.#parts.channels.store.limits.knownOf(this.#channel);
-    const limits = `${messages} messages, ${bytes} bytes or ${ageMs / 1_000} s`;
-    this.#parts.ports.warn?.(
-      `failed jobs are being moved to ${this.#channel}, which keeps up to ${limits}; to run them again, use \`halod groups retry ${this.#group}\``,
+    const { slices, channels, ports } = this.#parts;
+    if (slices.now < this.#warnAt) return;
+    this.#warnAt = slices.now + WARNING_INTERVAL_MS;
+    const { deadLetterChannel, group } = this.#backlog;
+    const keptS = channels.store.limits.knownOf(deadLetterChannel).ageMs / 1_000;
+    ports.warn?.(
+      `failed jobs are being moved to ${deadLetterChannel}, where they stay for ${keptS} s and count toward the group's memory; to run them again, use \`halod groups retry ${group}\``,
     );
   }
 }

@@ -8,17 +8,16 @@ import type { Entry } from '../../../wire/entry/entry.js';
 import { isData } from '../../../wire/json.js';
 import type { Data } from '../../../wire/messages.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import { isRetryChannel } from '../../log/storage/work/group-channels.js';
 import { entryOf } from '../patterns/items.js';
-import { RETRY_PREFIX } from './names.js';
 
 /**
  * The result may exceed the limit for publishers, so that the largest message still fits when it is wrapped. If bytes do
  * not fit in base64, the result is bytes too: the other fields as a line of JSON, followed by the data.
  */
 export function deadLetterDataOf(item: PatternItem): Data {
-  const entry = entryOf(item);
-  if (entry === undefined) return JSON.stringify({ channel: item.channel, gap: item.gap });
-  if (item.channel.startsWith(RETRY_PREFIX)) return entry.data;
+  const entry = entryOf(item)!;
+  if (isRetryChannel(item.channel)) return entry.data;
   const json = entryJson(entry);
   if (Buffer.byteLength(json) <= LIMITS.entryDataBytesMax && isData(json)) return json;
   const fields = JSON.stringify({ ...wireMessageOf(entry), data: undefined });
@@ -37,11 +36,11 @@ function jobJsonOf(data: Data): string {
 
 /** The original message, if the item is a dead letter that is being run again. */
 export function retriedJsonOf(item: PatternItem): string | undefined {
-  const entry = item.channel.startsWith(RETRY_PREFIX) ? entryOf(item) : undefined;
+  const entry = isRetryChannel(item.channel) ? entryOf(item) : undefined;
   return entry && jobJsonOf(entry.data);
 }
 
-/** The channel of the job in a dead letter. Undefined for a gap, a job without its data, and what a client has published. */
+/** The channel of the job in a dead letter. Undefined for a job without its data, and for anything that no group has published. */
 export function channelOfJob({ user, data }: Entry): string | undefined {
   const json = jobJsonOf(data);
   if (user !== '' || !isData(json)) return undefined;
@@ -53,10 +52,8 @@ export function channelOfJob({ user, data }: Entry): string | undefined {
   return hasData && typeof id === 'string' && typeof channel === 'string' ? channel : undefined;
 }
 
-/** Whether the item is in this dead-letter channel, or wraps a message of that channel at any depth. */
+/** Whether a dead letter wraps a message of this other dead-letter channel, at any depth. */
 export function hasPassedThrough(item: PatternItem, deadLetterChannel: string): boolean {
-  if (item.channel === deadLetterChannel) return true;
-  if (!isDeadLetter(item)) return false;
   const data = entryOf(item)?.data;
   if (typeof data !== 'string') return false;
   for (let inner = JSON.parse(data); isDeadLetter(inner); inner = inner.data)

@@ -1,159 +1,186 @@
-/** The groups that this node owns. A group is in memory only while it is used, and is read from its storage at the next call. */
+/** On an owner: takes the requests about groups, and keeps a dispatcher for each group. See docs/design/groups.md. */
 
-import { HalodError } from '../../../base/errors.js';
-import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
-import type { NodeId } from '../../../wire/ids.js';
-import type { ChannelChoice, PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
-import { placeAfter } from '../../../wire/position/pattern-position.js';
-import type { LoneStart } from '../../cluster/lone-start.js';
-import type { PatternReads } from '../patterns/reads.js';
-import type { PatternReply } from '../patterns/requests.js';
-import { Selection } from '../patterns/selection.js';
-import { attemptSettingsOf } from './attempts.js';
-import { Group, type GroupParts, NO_STATUS, settingsInAnswer } from './group.js';
-import type { GroupHolds } from './holds.js';
-import { mismatchOf } from './names.js';
-import { emptyLedger } from './saved-ledger.js';
-import { GroupStorage } from './storage.js';
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { GroupBacklog } from '../../log/storage/work/backlog.js';
+import { slotsOf } from '../../log/storage/work/slot-work.js';
+import type { Work } from '../../runtime/slices.js';
+import type { GroupRequest, PatternReply } from '../patterns/requests.js';
+import { JobDispatcher } from './dispatcher.js';
+import type { HoldSpread } from './hold-spread.js';
+import { countLag } from './lag.js';
+import { Migration, PAUSED } from './migration.js';
+import type { GroupParts } from './parts.js';
+import { ProgressWriter } from './progress-writer.js';
 
-/** Groups check this often for leases and waits that have ended. */
-const CHECK_MS = 100;
-const IDLE_MS = 60_000;
-const DEFAULT_LEASE_MS = 30_000;
+const CHECK_MS = 250;
+/** If the cluster's time moves by this much more or less than the monotonic clock, it was set. */
+const JUMP_MS = 1_000;
 
-interface GroupsParts extends GroupParts {
-  readonly groupHolds: GroupHolds;
-  readonly loneStart: Pick<LoneStart, 'awaitsHistory'>;
+const NO_JOBS = {
+  type: 'group-jobs',
+  offer: { channels: 0, since: 0, hasSuspects: false },
+  isSuspectLeased: false,
+  receipt: '',
+  durationMs: 0,
+  gaps: [],
+  jobs: [],
+  numbers: [],
+  attempts: [],
+  isComplete: false,
+} as const;
+
+interface OwnerParts extends GroupParts {
+  readonly holdSpread: HoldSpread;
 }
 
 export class Groups {
-  readonly #parts: GroupsParts;
-  readonly #reads: PatternReads;
-  readonly #groups = new Map<string, Group>();
-  /** Since when this node could have loaded any group that it owns, and has dropped none; null if it cannot now. */
-  #readySince: number | null = null;
+  readonly migration: Migration;
+  readonly pause = PAUSED;
+  readonly #parts: OwnerParts;
+  readonly #writer: ProgressWriter;
+  /** One for each group, unless it waits for its migration. */
+  readonly #dispatchers = new Map<GroupBacklog, JobDispatcher>();
+  /** Those whose slots have changed since the last flush. */
+  readonly #changed = new Set<JobDispatcher>();
+  /** The cluster's time minus the monotonic one, when the turns were last computed. */
+  #clockOffset = 0;
 
-  constructor(parts: GroupsParts, reads: PatternReads) {
+  constructor(parts: OwnerParts) {
     this.#parts = parts;
-    this.#reads = reads;
-    const hasGroups = (): boolean => this.#groups.size > 0;
-    parts.timers.every(CHECK_MS, () => this.#check(), hasGroups);
+    this.#writer = new ProgressWriter(parts);
+    this.migration = new Migration(parts, (hold) => parts.holdSpread.publish(hold));
+    parts.channels.store.queues.setOnChanged(({ backlog, slot }) => this.#markChanged(backlog, slot.number));
+    const isUrgent = (): boolean =>
+      this.#dispatchers.size > 0 &&
+      this.#dispatchers.values().some(({ leases, schedule }) => !leases.isEmpty || schedule.hasBlocked);
+    parts.timers.every(CHECK_MS, (now) => this.#check(now), isUrgent);
   }
 
-  onRequest(request: Extract<PatternMessage, { group: string }>, reply: PatternReply): void {
-    const parts = this.#parts;
-    const { group: name } = request;
-    const storage = new GroupStorage(parts, name);
-    // A change may have waited in the link during a partition. If its caller is still waiting, the other node sends it again.
-    const isChange = request.type === 'group-put' || request.type === 'group-delete';
-    if (!storage.isOwned || (isChange && parts.health.mayBeOutdatedFrom(reply.to, parts.slices.now)))
-      return reply.refuse();
-    if (request.type === 'group-put') return this.#put(request, storage, reply);
-    const group = this.#load(name, storage);
-    const isFromWorker = request.type === 'group-next' || request.type === 'group-ack';
-    // a worker would create the group again, although it may be about to arrive
-    if (group === null && isFromWorker && parts.loneStart.awaitsHistory(parts.slices.now)) return reply.refuse();
-    if (group === null) return reply.refuse(notFound(name));
-    if (request.type !== 'group-delete') return group.onRequest(request, reply);
-    const { settings } = storage.read()!;
-    group.end(notFound(name).toBody());
-    parts.channels.store.lone.onGroupDeleted(name);
-    storage.write({ settings: null, ledger: null }, ({ ok }) => {
-      if (!ok) return reply.refuse();
-      parts.groupHolds.announce(name);
-      reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] });
-    });
+  #markChanged(backlog: GroupBacklog, slot: Slot): void {
+    const dispatcher = this.#dispatchers.get(backlog);
+    if (dispatcher === undefined) return;
+    dispatcher.schedule.markChanged(slot);
+    this.#changed.add(dispatcher);
   }
 
-  #put(
-    { group, choice, leaseMs, after: present, whenFull, retries, since }: PatternMessageOf<'group-put'>,
-    storage: GroupStorage,
-    reply: PatternReply,
-  ): void {
-    const existing = storage.read();
-    const mismatch = existing && mismatchOf(group, existing.settings.choice, choice);
-    if (mismatch !== null) return reply.refuse(mismatch);
-    const old = existing?.settings ?? { choice, leaseMs: DEFAULT_LEASE_MS };
-    const settings = {
-      ...old,
-      ...(leaseMs > 0 && { leaseMs }),
-      ...(whenFull && { whenFull }),
-      ...attemptSettingsOf(retries),
-    };
-    // what precedes a deletion was handled or given up, and a read from before the cluster's start would get a gap
-    const earliest = Math.max(
-      Math.min(since ?? present.stamp, this.#neededAfter(group, choice)),
-      storage.beforeDeletion,
-      this.#parts.clock.beganAt * STAMPS_PER_MS,
-    );
-    const after = earliest < present.stamp ? placeAfter(earliest) : present;
-    const running = this.#groups.get(group);
-    const isRunning = running?.isCurrent;
-    const answer = (isHeld: boolean): void =>
-      isHeld
-        ? reply.send({ type: 'group-answer', ...settingsInAnswer(settings), ...NO_STATUS, items: [] })
-        : reply.refuse();
-    // equal settings are written again too, because the first write may not be committed yet
-    storage.write({ ...(existing === null && { ledger: emptyLedger(after) }), settings }, (result) => {
-      if (result.ok) this.#parts.groupHolds.announce(group, answer);
-      else reply.refuse(result.code === 'keys-full' ? result : undefined);
-    });
-    const isCreated = existing === null && storage.read() !== null;
-    if (isCreated) this.#parts.channels.store.lone.onGroupCreated(group, new Selection(choice), after.stamp);
-    if (isRunning) running.onSettingsWritten();
+  /** Call it before the channels are flushed, so that a job and the wake for it leave in one frame. */
+  flush(): void {
+    if (this.#changed.size === 0) return;
+    for (const dispatcher of this.#changed) {
+      this.#changed.delete(dispatcher);
+      dispatcher.schedule.update();
+    }
   }
 
-  /**
-   * A group that is not stored here may still have a hold, if all holders of its channel are away or lost. If it is
-   * created again, it must begin where that hold does, or it would skip its waiting jobs. Infinity without such a hold.
-   */
-  #neededAfter(group: string, choice: ChannelChoice): number {
-    const backlog = [...this.#parts.channels.store.holds.backlogs].find(({ hold }) => hold.group === group);
-    const isSameGroup = backlog !== undefined && mismatchOf(group, backlog.hold.choice, choice) === null;
-    return isSameGroup ? backlog.oldestStamp - 1 : Number.POSITIVE_INFINITY;
+  onHoldsChanged(): void {
+    const { holds } = this.#parts.channels.store;
+    for (const [backlog, dispatcher] of this.#dispatchers) {
+      if (holds.backlogOf(backlog.group) === backlog && backlog.hold.details !== undefined) continue;
+      dispatcher.end();
+      this.#dispatchers.delete(backlog);
+    }
+    for (const backlog of holds.backlogs) {
+      if (backlog.hold.details === undefined) continue;
+      const dispatcher = this.#dispatchers.get(backlog) ?? new JobDispatcher(this.#parts, backlog, this.#writer);
+      this.#dispatchers.set(backlog, dispatcher);
+      dispatcher.schedule.applySettings();
+      this.#changed.add(dispatcher);
+    }
   }
 
-  #load(name: string, storage: GroupStorage): Group | null {
-    const known = this.#groups.get(name);
-    if (known?.isCurrent) return known;
-    known?.end();
-    const saved = storage.read();
-    if (saved === null) return null;
-    const group = new Group(this.#parts, this.#reads, name, storage, saved, known ? 0 : this.#measureReadyMs());
-    this.#groups.set(name, group);
-    return group;
+  /** This node has taken these slots over, or channels of its slots have become readable. */
+  onServed(slots: readonly Slot[]): void {
+    for (const dispatcher of this.#dispatchers.values()) {
+      const { backlog, leases, schedule } = dispatcher;
+      for (const work of slotsOf(backlog).size === 0 ? [] : slots.flatMap((slot) => slotsOf(backlog).get(slot) ?? [])) {
+        leases.onServed(work);
+        this.#markChanged(backlog, work.slot.number);
+      }
+      if (!schedule.hasBlocked) continue;
+      schedule.retryBlocked();
+      this.#changed.add(dispatcher);
+    }
   }
 
-  /** Returns for how long this node has been ready. In that time, no node has renewed a lease of its unloaded groups. */
-  #measureReadyMs(): number {
-    const { channels, slices } = this.#parts;
-    const changedAt = Math.max(channels.copies.changedAt, channels.lease.lapsedAt);
-    if (!channels.areAllReadable(slices.now)) this.#readySince = null;
-    else if (this.#readySince === null || this.#readySince <= changedAt) this.#readySince = slices.now;
-    return slices.now - (this.#readySince ?? slices.now);
+  get hasChanged(): boolean {
+    return this.#changed.size > 0;
   }
 
-  /** Drops the groups that are idle, or that another node may own by now. */
-  dropOutdated(): void {
-    for (const [name, group] of this.#groups) {
-      if (group.isCurrent && !group.isIdleFor(IDLE_MS)) continue;
-      group.end();
-      this.#groups.delete(name);
-      this.#readySince = null;
+  /** The turns of slots that have moved away must go. */
+  onTable(): void {
+    for (const dispatcher of this.#dispatchers.values()) {
+      dispatcher.schedule.markAllChanged();
+      this.#changed.add(dispatcher);
     }
   }
 
   onPeerReset(peer: NodeId): void {
-    for (const group of this.#groups.values()) group.onPeerReset(peer);
+    for (const dispatcher of this.#dispatchers.values()) dispatcher.onPeerReset(peer);
   }
 
-  #check(): void {
-    this.dropOutdated();
-    if (this.#parts.channels.store.holds.hasGroups) this.#measureReadyMs();
-    for (const group of this.#groups.values()) group.onTick();
+  #check(now: number): void {
+    const { clock, health } = this.#parts;
+    this.migration.run();
+    const offset = clock.at(now) - now;
+    if (Math.abs(offset - this.#clockOffset) > JUMP_MS) {
+      this.#clockOffset = offset;
+      this.onTable();
+    }
+    for (const { leases, schedule } of this.#dispatchers.values()) {
+      leases.onRunning(health.lease.isValid(now) && health.outage === null);
+      schedule.retryBlocked();
+      schedule.update();
+    }
   }
-}
 
-function notFound(group: string): HalodError {
-  return new HalodError('not-found', `there is no group ${group}; create it with PUT /v1/groups/${group}`);
+  onRequest(request: GroupRequest, reply: PatternReply): void {
+    const { channels, slices } = this.#parts;
+    channels.prioritizeAll(slices.now);
+    if (this.migration.isUpgrading) return reply.refuse(PAUSED);
+    // a report names its slots, and a batch may be incomplete, so neither has to wait for all slots
+    const needsAll = request.type !== 'group-settle' && request.type !== 'group-take';
+    if ('iteration' in request && !this.#canAnswer(request.iteration, needsAll)) return reply.refuse();
+    if (needsAll) this.migration.run();
+    if (request.type === 'group-hold') return this.#onHold(request, reply);
+    const backlog = channels.store.holds.backlogOf(request.group);
+    const dispatcher = backlog && this.#dispatchers.get(backlog);
+    if (dispatcher === undefined)
+      return backlog === undefined && request.type === 'group-ask' ? reply.send(NO_JOBS) : reply.refuse();
+    if (!dispatcher.backlog.isIndexed) return reply.refuse();
+    switch (request.type) {
+      case 'group-ask':
+        return dispatcher.onAsk(request, reply);
+      case 'group-take':
+        return dispatcher.onTake(request, reply);
+      case 'group-settle':
+        return dispatcher.onSettle(request, reply);
+      case 'group-return':
+        return dispatcher.onReturn(request, reply);
+      case 'group-count':
+        return slices.start(this.#count(dispatcher, request.iteration, reply));
+      default:
+        request satisfies never;
+    }
+  }
+
+  #canAnswer(iteration: string, needsAll = true): boolean {
+    const { placement, channels, slices } = this.#parts;
+    if (iteration !== placement.table.iteration || channels.copies.refusesPublishes) return false;
+    return !needsAll || channels.areAllReadable(slices.now);
+  }
+
+  #onHold({ hold }: PatternMessageOf<'group-hold'>, reply: PatternReply): void {
+    const { channels, holdSpread, slices } = this.#parts;
+    if (hold !== null) holdSpread.publish(hold);
+    channels.afterWrite(() => reply.send({ type: 'group-held', stamp: channels.stampToClose(0, slices.now) }));
+  }
+
+  *#count({ backlog, leases, schedule }: JobDispatcher, iteration: string, reply: PatternReply): Work {
+    schedule.retryBlocked();
+    schedule.update();
+    const { lag, leased } = yield* countLag(this.#parts, backlog, leases);
+    if (!this.#canAnswer(iteration)) return reply.refuse();
+    reply.send({ type: 'group-counted', lag, leased, deadLetters: backlog.hold.details?.deadLetters ?? 0 });
+  }
 }

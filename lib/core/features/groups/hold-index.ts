@@ -3,7 +3,6 @@
 import type { GroupBacklog } from '../../log/storage/work/backlog.js';
 import type { BacklogIndex } from '../../log/storage/work/holds.js';
 import { Selection, SelectionIndex } from '../patterns/selection.js';
-import { deadLetterChannelOf, withRetryChannel } from './names.js';
 
 interface Indexed {
   readonly selection: Selection;
@@ -16,7 +15,7 @@ export class HoldIndex implements BacklogIndex {
   readonly #indexed = new Map<GroupBacklog, Indexed>();
 
   add(backlog: GroupBacklog): void {
-    const indexed = { selection: new Selection(withRetryChannel(backlog.hold.group, backlog.hold.choice)), backlog };
+    const indexed = { selection: new Selection(backlog.hold.choice), backlog };
     this.#indexed.set(backlog, indexed);
     this.#index.add(indexed);
   }
@@ -31,7 +30,9 @@ export class HoldIndex implements BacklogIndex {
    * publish to it even when full.
    */
   find(channel: string): GroupBacklog[] {
-    const backlogs = [...(this.#index.find({ name: channel }) ?? [])].map(({ backlog }) => backlog);
-    return backlogs.filter(({ hold }) => channel !== deadLetterChannelOf(hold.group));
+    const backlogs: GroupBacklog[] = [];
+    for (const { backlog } of this.#index.find({ name: channel }) ?? [])
+      if (channel !== backlog.deadLetterChannel) backlogs.push(backlog);
+    return backlogs;
   }
 }

@@ -6,39 +6,35 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import { encodeHolds, type Hold, type HoldMessage } from '../../../wire/peer/holds.js';
-import type { Directory } from '../../cluster/directory.js';
-import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { ChannelStore } from '../../log/storage/store.js';
-import { ANY_LINK_EVENT, type PeerRequest } from '../../runtime/peer-requests.js';
-import { NEVER } from '../../runtime/timers.js';
-import type { StorageParts } from './storage.js';
+import { NEVER, NOT_URGENT } from '../../runtime/timers.js';
+import { HoldIndex } from './hold-index.js';
+import type { GroupParts } from './parts.js';
 
-const ANSWER_MS = 1_000;
+const GOSSIP_MS = 250;
 /** The value of `req` when the sender needs no confirmation. */
 const NO_REQUEST = 0;
-/** Lower versions were counted by a lone node (holds.ts), whereas all others are stamps. */
-const STAMP_VERSION_MIN = 2 ** 32;
-/** How long a lone node keeps the work of its own hold for a merge. */
-const MERGE_MS = 60_000;
 
-export interface HoldParts extends StorageParts {
-  readonly network: PeerNetwork;
-  readonly directory: Directory;
+interface SpreadParts extends GroupParts {
+  readonly groups: { onHoldsChanged(): void };
+  readonly groupCalls: { forgetOffers(): void };
 }
 
 export class HoldSpread {
-  readonly #parts: HoldParts;
+  readonly #parts: SpreadParts;
   readonly #store: ChannelStore;
   /** For each journaled hold, the peers that have it too. A changed hold is a new object, so it starts without an entry here. */
   readonly #knownTo = new WeakMap<Hold, Set<NodeId>>();
   #sentFull: ReadonlySet<string>;
   #gossipCount = 0;
 
-  constructor(parts: HoldParts) {
+  constructor(parts: SpreadParts) {
     this.#parts = parts;
     this.#store = parts.channels.store;
-    const { work } = this.#store;
+    const { work, holds } = this.#store;
+    holds.setIndex(new HoldIndex());
     this.#sentFull = work.fullGroups;
+    parts.timers.every(GOSSIP_MS, () => this.#gossip(), NOT_URGENT);
     parts.timers.whenDue(
       () => (work.fullGroups === this.#sentFull ? NEVER : parts.slices.now),
       () => {
@@ -48,33 +44,23 @@ export class HoldSpread {
     );
   }
 
-  /** Applies a hold of a group that this node owns, and sends it to all nodes. */
-  publish(hold: Hold): void {
-    this.#sendToAll(this.#apply(hold));
-  }
-
-  /** `done` gets true once retention obeys the hold on all nodes. */
-  confirm(hold: Hold, done: (ok: boolean) => void): void {
-    const { directory, requests } = this.#parts;
-    const request: PeerRequest<Extract<HoldMessage, { type: 'hold-stored' }>> = {
-      send: (to, req) => this.#send(to, { type: 'hold', req, hold }),
-      answerTypes: ['hold-stored'],
-      timeoutMs: ANSWER_MS,
-      endsOn: ANY_LINK_EVENT,
-    };
-    // one node may stay silent: it cannot commit without a peer, and that peer sends it the hold first
-    const silentMax = this.#store.options.acks > 1 ? 1 : 0;
-    requests.askAll(directory.livePeers(), request, (_, missing) => done(missing.size <= silentMax));
+  /** Applies a hold, and sends it to all nodes. Returns the hold that applies now. */
+  publish(hold: Hold): Hold {
+    const merged = this.#apply(hold);
+    this.#sendToAll(merged);
+    return merged;
   }
 
   /**
    * Sends the holds that the store has changed to all nodes. Also picks one peer in rotation and sends it every hold
-   * that it may lack, in case that peer cannot reach a group's owner.
+   * that it may lack, in case that peer cannot reach the node that has changed one.
    */
-  gossip(): void {
+  #gossip(): void {
+    const { byGroup } = this.#store.holds;
+    if (byGroup.size === 0) return;
     const peers = [...this.#parts.network.linked];
     const peer = peers[this.#gossipCount++ % peers.length];
-    for (const hold of this.#store.holds.byGroup.values()) {
+    for (const hold of byGroup.values()) {
       if (!this.#knownTo.has(hold)) this.#sendToAll(hold);
       else if (peer !== undefined) this.#sendUnlessKnown(peer, hold);
     }
@@ -93,16 +79,13 @@ export class HoldSpread {
     switch (m.type) {
       case 'hold': {
         const { epoch } = this.#store.holds;
-        if (this.#store.lone.isAlone) this.#onHoldWhileAlone(m.hold);
-        const hold = this.#apply(m.hold);
-        const isSame = hold.version === m.hold.version && hold.lostUpTo === m.hold.lostUpTo;
-        if (isSame) this.#peersWith(hold).add(from);
-        if (this.#store.holds.epoch !== epoch && hold.mode !== 'deleted') this.#sendToAll(hold);
+        const hold = this.#apply(m.hold, from);
+        if (this.#store.holds.epoch !== epoch) this.#sendToAll(hold);
         if (m.req > NO_REQUEST) this.#send(from, { type: 'hold-stored', req: m.req });
         return;
       }
       case 'hold-stored':
-        return this.#parts.requests.onAnswer(from, m);
+        return;
       case 'holds-full':
         return this.#store.work.setFullAt(from, m.groups);
       default:
@@ -110,26 +93,20 @@ export class HoldSpread {
     }
   }
 
-  /**
-   * If the hold is that of a running cluster, it is about to replace this node's own. It may already be past the jobs
-   * that wait here, so they are kept until the cluster's group has got them as late entries.
-   */
-  #onHoldWhileAlone({ group, mode, version }: Hold): void {
-    const { lone, holds, addedBytes } = this.#store;
-    const ownVersion = holds.byGroup.get(group)?.version ?? 0;
-    if (mode === 'deleted' || version < STAMP_VERSION_MIN || ownVersion >= STAMP_VERSION_MIN) return;
-    lone.onGroupOfPeer(group);
-    const backlog = [...holds.backlogs].find(({ hold }) => hold.group === group);
-    backlog?.awaitLateEntries(backlog.oldestStamp, this.#parts.slices.now + MERGE_MS, addedBytes);
-  }
-
-  /** Returns the hold that applies now. */
-  #apply(hold: Hold): Hold {
-    const store = this.#store;
-    // before the hold arrived, this node may have evicted the group's channels without raising `lostUpTo`
-    const isNew = hold.mode !== 'deleted' && (store.holds.byGroup.get(hold.group)?.mode ?? 'deleted') === 'deleted';
-    store.holds.merge(isNew ? { ...hold, lostUpTo: Math.max(hold.lostUpTo, store.evictedHereUpTo) } : hold);
-    return store.holds.byGroup.get(hold.group)!;
+  /** Returns the hold that applies now, which is in the journal before any entry that follows. */
+  #apply(hold: Hold, from?: NodeId): Hold {
+    const { channels, groups, groupCalls } = this.#parts;
+    const { holds } = this.#store;
+    const [known, { epoch }] = [holds.byGroup.get(hold.group), holds];
+    const merged = holds.merge(hold);
+    const peers = this.#peersWith(merged);
+    if (merged === hold && from !== undefined) peers.add(from);
+    if (merged === known) return merged;
+    groups.onHoldsChanged();
+    if (holds.epoch === epoch) return merged;
+    channels.onHoldsChanged();
+    groupCalls.forgetOffers();
+    return merged;
   }
 
   /** Returns the peers that have the hold. The first call for a hold also writes it to the journal. */

@@ -205,8 +205,6 @@ export class Absences {
     const checkedUpTo = notes.stampOf({ kind: 'back', node: self });
     notes.raise({ kind: 'back', node: self }, Math.max(failedAt, passedAt));
     if (passedAt <= checkedUpTo) return;
-    if (this.#parts.channels.store.holds.hasGroups)
-      notes.raise({ kind: 'returned', node: self }, notes.stampOf({ kind: 'passed', node: self }));
     // If a witness is returning too, both sides of a partition had readers.
     const isReturningToo = (node: NodeId): boolean =>
       notes.stampOf({ kind: 'passed', node }) > notes.stampOf({ kind: 'back', node });

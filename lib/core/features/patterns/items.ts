@@ -52,8 +52,3 @@ export function entryOf(item: PatternItem): Entry | undefined {
 export function bytesOfItem(item: PatternItem): number {
   return ITEM_BYTES + 2 * item.length;
 }
-
-/** Workers get the stored messages that users and apps have published. */
-export function isWork({ kind, isNull, isRepeat }: EntryReader): boolean {
-  return !isRepeat && (kind === undefined || (kind === 'end' && !isNull));
-}

@@ -179,14 +179,6 @@ export class LateEntries {
     return Math.max(this.#notes.latest('placed'), this.#notes.latest('late')) > after;
   }
 
-  /**
-   * Whether the private records of any process end between the two stamps. If that process fails, a reader at `after`
-   * gets a gap, but a reader at `upTo` does not.
-   */
-  hasPrivateBetween(after: number, upTo: number): boolean {
-    return this.#notes.ofKind('late').some(({ stamp }) => stamp > after && stamp <= upTo);
-  }
-
   /** This node is about to close a stamp for a reader. */
   onRead(): void {
     const { membership } = this.#parts;

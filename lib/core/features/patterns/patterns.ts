@@ -3,23 +3,29 @@
  * roles: as the reader's node it pulls and merges pages, and as an owner it scans its own channels for them.
  */
 
+import type { ErrorBody } from '../../../base/errors.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { PatternMessage } from '../../../wire/peer/patterns.js';
+import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { Note } from '../../../wire/peer/push.js';
 import type { LinkEvent } from '../../runtime/peer-requests.js';
-import { answerQuestion } from './answers.js';
+import { answerList } from './answers.js';
 import { StampCloser } from './closer.js';
 import type { NoteParts } from './parts.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
-import { type PatternReply, PatternRequests } from './requests.js';
+import { type GroupRequest, type PatternReply, PatternRequests } from './requests.js';
 import { PatternScans } from './scans.js';
 
 type PatternParts = NoteParts &
   ReadParts &
   QuestionParts & {
     /** Requests about groups belong to the same family of messages. */
-    readonly groups: { onRequest(request: Extract<PatternMessage, { group: string }>, reply: PatternReply): void };
+    readonly groups: {
+      /** The refusal for a node of 1.0.0 that wants to run a group. */
+      readonly pause: ErrorBody;
+      onRequest(request: GroupRequest, reply: PatternReply): void;
+    };
+    readonly groupCalls: { onWake(owner: NodeId, wake: PatternMessageOf<'group-wake'>): void };
   };
 
 export class Patterns {
@@ -42,14 +48,6 @@ export class Patterns {
     this.questions = new PatternQuestions(parts, requests);
   }
 
-  get late(): Pick<StampCloser['late'], 'hasPrivateBetween'> {
-    return this.#closer.late;
-  }
-
-  get rollbacks(): Pick<StampCloser['rollbacks'], 'mayHaveLostWritesWithin'> {
-    return this.#closer.rollbacks;
-  }
-
   /** The log's notes travel in this family of messages, and so are relayed round a broken link too. */
   sendNotes(to: NodeId, notes: Note[]): void {
     this.requests.send(to, { type: 'pattern-notes', notes, isStarting: this.#closer.rollbacks.isStarting });
@@ -68,29 +66,35 @@ export class Patterns {
   #dispatch(from: NodeId, m: Exclude<PatternMessage, { type: 'pattern-relay' }>): void {
     switch (m.type) {
       case 'pattern-pull':
-        return this.scans.onPull(from, m);
+        if (m.opening?.choice.retryChannel === undefined) return this.scans.onPull(from, m);
+        return this.requests.replyTo(from, m.req).refuse(this.#parts.groups.pause);
+      case 'old-group-request':
+        return this.requests.replyTo(from, m.req).refuse(this.#parts.groups.pause);
       case 'pattern-close':
         return this.scans.onClose(from, m.stream);
-      case 'pattern-count':
       case 'pattern-list':
-        return this.#parts.slices.start(answerQuestion(this.#parts, m, this.requests.replyTo(from, m.req)));
+        return this.#parts.slices.start(answerList(this.#parts, m, this.requests.replyTo(from, m.req)));
       case 'pattern-notes':
         this.#closer.onNotes(this.#parts.notes.merge(m.notes), m.isStarting ?? false);
         return this.#parts.repairs.checkSoon();
       case 'pattern-wake':
         return this.reads.onWake(m.stream);
-      case 'group-put':
-      case 'group-delete':
-      case 'group-next':
-      case 'group-ack':
-      case 'group-status':
-        this.#parts.channels.prioritizeAll(this.#parts.slices.now);
+      case 'group-wake':
+        return this.#parts.groupCalls.onWake(from, m);
+      case 'group-hold':
+      case 'group-ask':
+      case 'group-take':
+      case 'group-settle':
+      case 'group-return':
+      case 'group-count':
         return this.#parts.groups.onRequest(m, this.requests.replyTo(from, m.req));
       case 'pattern-refusal':
       case 'pattern-page':
-      case 'pattern-number':
       case 'pattern-names':
-      case 'group-answer':
+      case 'group-held':
+      case 'group-jobs':
+      case 'group-settled':
+      case 'group-counted':
         return this.#parts.requests.onAnswer(from, m);
       default:
         m satisfies never;

@@ -1,4 +1,4 @@
-/** On the reader's node: asks all owners how many messages of a pattern follow a position, or which values its keys have. */
+/** On the reader's node: asks all owners which values the keys of a pattern have. */
 
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -6,7 +6,6 @@ import type { Entry } from '../../../wire/entry/entry.js';
 import { copyOf, shownFieldsOf } from '../../../wire/entry/entry.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
-import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import type { HistoryResult } from '../../delivery/history/history-answer.js';
 import type { HistoryQueries } from '../../delivery/history/history-queries.js';
 import type { ResultCallback } from '../../runtime/result.js';
@@ -44,13 +43,6 @@ export class PatternQuestions {
   constructor(parts: QuestionParts, requests: PatternRequests) {
     this.#parts = parts;
     this.#requests = requests;
-  }
-
-  count(choice: ChannelChoice, after: PatternPlace, answer: ResultCallback<number>): void {
-    this.#requests.askOwners(
-      (iteration) => ({ type: 'pattern-count', iteration, choice, after }) as const,
-      mapResult(answer, (answers) => answers.reduce((sum, { count }) => sum + count, 0)),
-    );
   }
 
   /** The next channels that have keys, by slot and name. They are all in the slots from `fromSlot` and before `toSlot`. */

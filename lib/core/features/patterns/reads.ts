@@ -71,20 +71,6 @@ export interface PatternQuery {
   readonly limit: number;
   /** How long to wait while there is no item. */
   readonly waitMs: number;
-  /**
-   * Set for a group. The stream then keeps no items for other readers. Positions need no epoch (epochs.ts), because a
-   * group's position is rolled back together with the history.
-   */
-  readonly isSoleReader?: boolean;
-  /**
-   * Set when a group rereads items that it has had before: the position that it had reached. Up to there, late entries
-   * come at both their places (late-places.ts).
-   */
-  readonly rereadUpTo?: PatternPlace | undefined;
-  /** Up to this stamp, a late entry comes at its own place even if the reader is owed its later one, which may get lost. */
-  readonly unhiddenUpTo?: number;
-  /** Only reads with the same value share their streams. */
-  readonly sharedBy?: string;
   /** A stream that is opened for this read counts for this user. Absent for the app. */
   readonly user?: string;
 }
@@ -107,11 +93,8 @@ interface Read {
   after: PatternPlace | null;
   readonly isNow: boolean;
   readonly isStart: boolean;
-  readonly isSoleReader: boolean;
   /** The reader follows new messages, rather than asking once for what is stored. */
   readonly isFollowing: boolean;
-  readonly rereadUpTo: PatternPlace | undefined;
-  readonly unhiddenUpTo: number;
   readonly user: string;
   /** The id of the last stream that was opened before this read began to wait for a stream. */
   lastStreamId: number;
@@ -186,17 +169,7 @@ export class PatternReads {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    {
-      choice,
-      after,
-      limit,
-      waitMs,
-      rereadUpTo,
-      unhiddenUpTo = 0,
-      sharedBy = '',
-      isSoleReader = false,
-      user = APP_USER,
-    }: PatternQuery,
+    { choice, after, limit, waitMs, user = APP_USER }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
@@ -204,7 +177,7 @@ export class PatternReads {
     const { store } = this.#parts.channels;
     if (place !== null && place.stamp > Math.max(store.stampAt(now), store.closed.floor) + AHEAD_MAX)
       throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
-    const readers = this.#readersOf(new Selection(choice), sharedBy);
+    const readers = this.#readersOf(new Selection(choice));
     const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
     // a read whose wait is over gets time for its empty page before it fails
     const failsAt = Math.max(waitsUntil + 2 * CHECK_MS, now + TIMEOUTS.readMs);
@@ -212,10 +185,7 @@ export class PatternReads {
       after: place,
       isNow: place === null,
       isStart: place === START,
-      isSoleReader,
-      isFollowing: isSoleReader || waitMs > 0,
-      rereadUpTo,
-      unhiddenUpTo,
+      isFollowing: waitMs > 0,
       user,
       lastStreamId: this.#lastStreamId,
       limit,
@@ -233,8 +203,8 @@ export class PatternReads {
     };
   }
 
-  #readersOf(selection: Selection, sharedBy: string): SelectionReads {
-    const key = sharedBy + selection.key;
+  #readersOf(selection: Selection): SelectionReads {
+    const { key } = selection;
     const readers: SelectionReads = this.#readers.get(key) ?? {
       key,
       selection,
@@ -344,7 +314,7 @@ export class PatternReads {
       read.round = target.stream.roundsBegun + 1;
       parked.delete(read);
       target.reads.add(read);
-      target.isShared ||= !read.isSoleReader && !read.isNow;
+      target.isShared ||= !read.isNow;
       if (target.isShared && target.reads.size >= ROUNDS.readers) target.pacedUntil ??= 0;
     };
     // the most advanced stream is preferred, so that the streams behind it become idle and close
@@ -458,9 +428,9 @@ export class PatternReads {
   }
 
   /** A reader from before the cluster's beginning gets a gap, and so is not owed the entries up to there. */
-  #noteLoneRead({ after, isSoleReader }: Read, selection: Selection): void {
+  #noteLoneRead({ after }: Read, selection: Selection): void {
     const { channels, clock } = this.#parts;
-    if (!channels.store.lone.isAlone || isSoleReader) return;
+    if (!channels.store.lone.isAlone) return;
     channels.store.lone.onRead(selection, Math.max(stampBefore(after!), clock.beganAt * STAMPS_PER_MS));
   }
 
@@ -492,22 +462,21 @@ export class PatternReads {
         : null;
     }
     const isInFuture = !stream.isCatchingUp && read.after!.stamp > stream.closedUpTo + CLOCKS_DIFFER;
-    if (isInFuture || (!read.isSoleReader && this.#epochs.isUndone(read.after!))) {
+    if (isInFuture || this.#epochs.isUndone(read.after!)) {
       const { stamp, rank } = read.after!.stamp > stream.agreedUpTo ? placeAfter(stream.agreedUpTo) : read.after!;
       const gap = this.#epochs.mark(gapItem(stamp, rank, ALL_CHANNELS, isInFuture ? 'unknown' : 'lost'));
       return { items: [gap], position: formatPlace(gap), hasMore: true };
     }
-    // a group needs no such gap, because its entries are held
-    if (!read.isSoleReader && stream.claims.mayLackGap(read.after!)) {
+    if (stream.claims.mayLackGap(read.after!)) {
       const { stamp, rank, via } = withoutStream(read.after!);
       const gap = this.#epochs.mark({ ...gapItem(stamp, rank, ALL_CHANNELS, 'unknown'), via });
       return { items: [gap], position: formatPlace(gap), hasMore: true };
     }
-    const page = stream.page(read.after!, read.limit, read);
+    const page = stream.page(read.after!, read.limit);
     // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
     const wanted = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
-    const items = read.isSoleReader ? wanted : this.#epochs.markShared(wanted);
-    const end = read.isSoleReader ? page.end : this.#epochs.mark(page.end);
+    const items = this.#epochs.markShared(wanted);
+    const end = this.#epochs.mark(page.end);
     if (items.length === 0) read.after = end;
     const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
     const hasMore = stream.isCatchingUp || window.hasAfter(end);
@@ -568,14 +537,9 @@ function canServe(stream: PatternStream, { after: place, lastStreamId }: Read): 
   return stream.reaches(place) && (place.stamp <= window.upTo + 1 || isAtPresent);
 }
 
-/**
- * Whether the next round must fetch items for this read, and not just deletions. A group also needs them if its page
- * will exhaust the window, because only such a round shows that it has caught up. Otherwise, a group that takes turns
- * with another reader of the stream could get every round without items, and would never hand out a message.
- */
-function needsItems({ after, limit, isSoleReader }: Read, { window }: PatternStream): boolean {
-  if (after === null || window === null) return true;
-  return !window.hasAfter(isSoleReader ? window.page(after, limit, (item) => item).end : after);
+/** Whether the next round must fetch items for this read, and not just deletions. */
+function needsItems({ after }: Read, { window }: PatternStream): boolean {
+  return after === null || window === null || !window.hasAfter(after);
 }
 
 /** Null stands for `now`, which is later than any place. */

@@ -1,6 +1,6 @@
 /**
  * Routes messages about patterns and groups through a third node when the direct link is broken. A client could move to
- * another node instead, but a group's owner and a reader in an embedding app cannot. Relayed messages may be lost or
+ * another node instead, but a worker or a reader in an embedding app cannot. Relayed messages may be lost or
  * reordered without any link event on this node.
  */
 
@@ -63,15 +63,12 @@ export class PatternRelay {
 
   /** Returns the enclosed message if it is for this node, and otherwise forwards it. A message is relayed by at most one node. */
   open(peer: NodeId, envelope: PatternMessageOf<'pattern-relay'>): PatternMessage | null {
-    const { network, health, slices, self } = this.#parts;
+    const { network, self } = this.#parts;
     const { from, to } = envelope;
-    const message = decodePattern(envelope.message);
-    // drop a change that may have been queued on a link during a partition; a caller that still waits will resend it
-    const isChange = message.type === 'group-put' || message.type === 'group-delete';
-    if (from === self || (isChange && health.mayBeOutdatedFrom(peer, slices.now))) return null;
+    if (from === self) return null;
     if (to === self) {
       remember(this.#hops, from, peer, LIMITS.membersMax);
-      return message;
+      return decodePattern(envelope.message);
     }
     if (from === peer && network.linked.has(to)) network.send(to, encodePattern(envelope));
     return null;

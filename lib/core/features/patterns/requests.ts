@@ -16,17 +16,18 @@ import { PatternRelay, type RelayParts } from './relay.js';
 
 const ANSWER_TYPES = {
   'pattern-pull': 'pattern-page',
-  'pattern-count': 'pattern-number',
   'pattern-list': 'pattern-names',
-  'group-put': 'group-answer',
-  'group-delete': 'group-answer',
-  'group-next': 'group-answer',
-  'group-ack': 'group-answer',
-  'group-status': 'group-answer',
+  'group-hold': 'group-held',
+  'group-ask': 'group-jobs',
+  'group-take': 'group-jobs',
+  'group-settle': 'group-settled',
+  'group-return': 'group-settled',
+  'group-count': 'group-counted',
 } as const;
 
 type RequestType = keyof typeof ANSWER_TYPES;
 export type PatternRequest = WithoutReq<PatternMessageOf<RequestType>>;
+export type GroupRequest = PatternMessageOf<Extract<RequestType, `group-${string}`>>;
 export type AnswerTo<R extends PatternRequest> = PatternMessageOf<(typeof ANSWER_TYPES)[R['type']]>;
 
 /** The caller should ask again after `RETRY_MS`, because a table or a link has changed. */
@@ -47,6 +48,12 @@ const RELAYED_MS = 2_000;
 export interface RequestParts extends RelayParts {
   readonly membership: Pick<Membership, 'get'>;
   readonly placement: Placement;
+}
+
+interface AskOptions<A> {
+  readonly timeoutMs?: number;
+  /** Gets each answer as it arrives, and so in order with the owner's other messages. */
+  readonly onAnswer?: (owner: NodeId, answer: A) => void;
 }
 
 type AnyAnswer = AnswerTo<PatternRequest> | PatternMessageOf<'pattern-refusal'>;
@@ -119,15 +126,21 @@ export class PatternRequests {
   /** Asks all owners, and starts over if the table or a link changes. Any other error ends the call at once. */
   askOwners<R extends PatternRequest>(
     requestFor: (iteration: string) => R,
-    answer: ResultCallback<AnswerTo<R>[]>,
+    answer: ResultCallback<AnswerTo<NoInfer<R>>[]>,
+    options: AskOptions<AnswerTo<NoInfer<R>>> = {},
   ): void {
     const attempt = (done: ResultCallback<AnswerTo<R>[]>): void => {
       const owners = this.owners();
       const request = requestFor(this.#parts.placement.table.iteration);
       const callbackFor = gather(owners.length, done);
-      for (const [i, owner] of owners.entries()) this.ask(owner, request, callbackFor(i));
+      for (const [i, owner] of owners.entries()) {
+        this.ask(owner, request, (result) => {
+          if (result.ok) options.onAnswer?.(owner, result.value);
+          callbackFor(i)(result);
+        });
+      }
     };
-    this.retry(attempt, answer, TIMEOUTS.readMs);
+    this.retry(attempt, answer, options.timeoutMs ?? TIMEOUTS.readMs);
   }
 
   /** Makes attempts under the current table until one ends with anything but `ASK_AGAIN`, or `timeoutMs` have passed. */

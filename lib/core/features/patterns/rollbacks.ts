@@ -63,12 +63,6 @@ export class Rollbacks {
     return this.#isStarting;
   }
 
-  /** Whether a possible rollback, or any other cause of a gap for all channels, was found within this time. */
-  mayHaveLostWritesWithin(ms: number): boolean {
-    const since = this.#parts.channels.store.stampAt(this.#parts.slices.now) - ms * STAMPS_PER_MS;
-    return this.#notes.missedUpTo > since || this.after(since).length > 0;
-  }
-
   /** Returns the stamp up to which the previous process may have closed stamps; 0 if it closed none. */
   onRestored(): number {
     this.#writtenUpTo = this.#notes.stampOf(this.#ownNote);

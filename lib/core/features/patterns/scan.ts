@@ -139,8 +139,6 @@ export class PatternScan {
     const { store } = this.#channels;
     const retention = store.limits.knownOf(this.selection.pattern);
     const keptMs = Math.max(store.options.emptyChannelTtlMs, retention.messages === 0 ? 0 : retention.ageMs);
-    const evictedUpTo = Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
-    // a group's hold keeps its channels for longer, so they may be complete from an earlier stamp on
-    return Math.min(evictedUpTo, store.holds.completeAfter(this.selection.choice));
+    return Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
   }
 }

@@ -249,7 +249,7 @@ export class PatternScans {
     const { store } = this.#parts.channels;
     // a reader before this stamp gets a gap for all channels anyway
     const keptMs = Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs);
-    const oldest = Math.min(store.stampAt(now - keptMs), store.holds.oldestStamp);
+    const oldest = store.stampAt(now - keptMs);
     this.#parts.notes.trimBefore(oldest);
     this.#closer.late.trimBefore(oldest);
     for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);

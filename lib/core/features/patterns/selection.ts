@@ -14,9 +14,9 @@ export class Selection {
   readonly #textsBetweenStars: readonly string[];
   readonly #names: ReadonlySet<string> | null;
 
-  constructor({ names, isLiteral, also }: ChannelChoice) {
-    this.choice = { names, isLiteral, ...(also && { also }) };
-    this.key = `${isLiteral}${also ?? ''}\n${names.join('\n')}`;
+  constructor({ names, isLiteral }: ChannelChoice) {
+    this.choice = { names, isLiteral };
+    this.key = `${isLiteral}\n${names.join('\n')}`;
     this.#names = isLiteral ? new Set(names) : null;
     this.#textsBetweenStars = this.pattern.split('*');
   }
@@ -32,7 +32,6 @@ export class Selection {
    * Kafka (`#source:…`) do not even match `#*`.
    */
   includes(channel: string): boolean {
-    if (channel === this.choice.also) return true;
     if (this.#names !== null) return this.#names.has(channel);
     const prefix = this.#textsBetweenStars[0]!;
     if (!matchesParts(this.#textsBetweenStars, channel)) return false;
@@ -75,7 +74,7 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
 
   add(value: T): void {
     this.#addedEver++;
-    for (const name of namesOf(value.selection.choice)) {
+    for (const name of value.selection.choice.names) {
       let node = this.#root;
       for (let i = 0; i < name.length; i++) {
         const code = name.charCodeAt(i);
@@ -88,7 +87,7 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
   }
 
   delete(value: T): void {
-    for (const name of new Set(namesOf(value.selection.choice))) deleteFrom(this.#root, name, value);
+    for (const name of new Set(value.selection.choice.names)) deleteFrom(this.#root, name, value);
   }
 
   /** The values whose selection includes the channel; null if there are none, as for most channels. */
@@ -123,10 +122,6 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
     for (const value of values)
       if (value.selection.includes(channel)) this.#found = (this.#found ?? new Set<T>()).add(value);
   }
-}
-
-function namesOf({ names, also }: ChannelChoice): readonly string[] {
-  return also === undefined ? names : [...names, also];
 }
 
 function deleteFrom<T>(node: TrieNode<T>, rest: string, value: T): void {

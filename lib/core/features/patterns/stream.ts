@@ -17,7 +17,7 @@ import {
 } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
 import { GapClaims } from './gap-claims.js';
-import { ALL_CHANNELS, entryOf, FROM_NOW, fieldsOf, RANKS } from './items.js';
+import { ALL_CHANNELS, entryOf, FROM_NOW, RANKS } from './items.js';
 import { LatePlaces } from './late-places.js';
 import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
@@ -37,11 +37,6 @@ export interface StreamSettings {
   readonly clusterBeganAt: number;
   /** After an error the stream must be rewound or closed. */
   onRoundEnded(error: ErrorBody | null): void;
-}
-
-interface PageOptions {
-  readonly rereadUpTo: PatternPlace | undefined;
-  readonly unhiddenUpTo: number;
 }
 
 interface Owner {
@@ -115,27 +110,17 @@ export class PatternStream {
     return this.#window?.reaches(place) === true && comparePlaces(this.#validFrom, place) <= 0;
   }
 
-  /** Up to `limit` items for a reader at this position, and the position after them. `PatternQuery` explains the options. */
-  page(
-    after: PatternPlace,
-    limit: number,
-    { rereadUpTo, unhiddenUpTo }: PageOptions,
-  ): { items: PatternItem[]; end: PatternPlace } {
-    const isReread = (place: PatternPlace): boolean =>
-      rereadUpTo !== undefined && comparePlaces(place, rereadUpTo) <= 0;
-    const isUnhidden = (item: PatternItem): boolean =>
-      isReread(item)
-        ? item.rank !== RANKS.rollback
-        : item.stamp <= unhiddenUpTo && fieldsOf(item)?.stamp === item.stamp;
+  /** Up to `limit` items for a reader at this position, and the position after them. */
+  page(after: PatternPlace, limit: number): { items: PatternItem[]; end: PatternPlace } {
     const knownUpTo = Math.min(...this.#owners.map((owner) => owner.knownUpTo));
-    let horizon = this.#late.horizonAt(isReread(after) ? rereadUpTo! : after, knownUpTo);
+    let horizon = this.#late.horizonAt(after, knownUpTo);
     const horizonFor = (place: PatternPlace): number => {
       while (horizon.lastOwed !== null && comparePlaces(place, horizon.lastOwed) > 0)
         horizon = this.#late.horizonAt(withHorizon(horizon.lastOwed, horizon.stamp), knownUpTo);
       return horizon.stamp;
     };
     const { items, end } = this.#window!.page(after, limit, (item) => {
-      const isElsewhere = this.#late.hides(item, horizonFor(item)) && !isUnhidden(item);
+      const isElsewhere = this.#late.hides(item, horizonFor(item));
       return isElsewhere || isGapOfReadEntry(item, after) ? null : withHorizon(item, horizon.stamp);
     });
     return { items, end: withHorizon(this.#positionAt(end), horizonFor(end)) };

@@ -42,6 +42,6 @@ export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, repa
 
 /** Forgets a loss once all entries from before it would have expired anyway. */
 export function forgetExpiredLoss(store: ChannelStore, now: number): void {
-  const oldestKept = Math.min(store.stampAt(now - store.limits.longestAgeMs), store.holds.oldestStamp);
+  const oldestKept = store.stampAt(now - store.limits.longestAgeMs);
   if (store.faults.lostUpTo < oldestKept) store.faults.delete({ kind: 'lost' });
 }

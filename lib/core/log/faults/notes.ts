@@ -24,7 +24,7 @@ const FIELDS = {
   lost: {},
   /** Readers of patterns before the stamp get a gap for all channels (pattern-gaps.ts). */
   missed: {},
-  /** Channels with entries up to the stamp were evicted. Only groups need it, whose holds prevent evicting oldest first. */
+  /** Channels with entries up to the stamp were evicted. It is only raised while groups prevent evicting oldest first. */
   evicted: {},
 
   // repairs (repairs.ts, damage.ts)
@@ -58,13 +58,6 @@ const FIELDS = {
   read: {},
   /** The node has checked its `failed` and `passed` notes up to the stamp. */
   back: { node },
-
-  // rechecks (features/groups/recheck-requests.ts)
-
-  /** The node has returned to groups after its `passed` note with this stamp. */
-  returned: { node },
-  /** The requests for the rechecks that this return needs are stored. */
-  requested: { node },
 
   // late entries (features/patterns/late-entries.ts)
 

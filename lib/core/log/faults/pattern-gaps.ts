@@ -67,7 +67,7 @@ export function patternGapOf(evidence: FaultEvidence, { acks, copies, missedUpTo
       // if all readers get a gap anyway, it is enough to move that gap past the lost positions
       return evidence.lastClosed < missedUpTo ? 'now' : null;
     case 'restore':
-      // a group's position is restored together with the history, so positions cannot show who has lost messages
+      // an app may keep its position in the cluster, and so positions cannot show who has lost messages
       return 'now';
     case 'merged-backup':
       if (evidence.restoredAt <= missedUpTo) return null;

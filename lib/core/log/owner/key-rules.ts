@@ -1,6 +1,5 @@
 /** Decides at the owner whether a message may set a key, or edit or delete another message. Each `refusalOf…` returns null if it may. */
 
-import { GROUP_PREFIX } from '../../../wire/client/groups.js';
 import { ANONYMOUS, type AppendResult, type Entry, idToDelete } from '../../../wire/entry/entry.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import { refusal } from '../append.js';
@@ -18,7 +17,11 @@ const MEMORY_FULL = refusal(
 );
 const FULL_ELSEWHERE = refusal(
   'keys-full',
-  'keys take most of --history-memory on another node; remove some, or raise it there (in createNode: historyMemory)',
+  'keys take most of --history-memory on another node, or all that waiting jobs leave; remove some, or raise it there (in createNode: historyMemory)',
+);
+const NEEDED_FOR_WORK = refusal(
+  'keys-full',
+  'waiting jobs and dead letters need the rest of --history-memory on the owner; run them, or raise it (in createNode: historyMemory)',
 );
 const SHARE_USED = refusal(
   'keys-full',
@@ -41,8 +44,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   const hasValue = isShown(channelKeys?.newestOf(key));
   if (entry.ifAbsent && hasValue && !isCurrentValue(store, entry)) return KEY_EXISTS;
   const isRemoval = entry.data === 'null';
-  // groups of workers store their position in a key, and may always update it, because the workers may be freeing other keys
-  if (isRemoval || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
+  if (isRemoval) return null;
   const limit = keys.limitsOf(entry.channel).keys;
   if (!hasValue && (channelKeys?.count ?? 0) >= limit)
     return refusal(
@@ -51,6 +53,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
     );
   const growth = growthOf(channelKeys, key, lengthOf(entry));
   if (growth <= 0 || keys.budget.admits(entry.user, growth)) return null;
+  if (keys.budget.isNeededForWork) return NEEDED_FOR_WORK;
   if (keys.budget.isFullElsewhere) return FULL_ELSEWHERE;
   return isFromApp ? MEMORY_FULL : SHARE_USED;
 }

@@ -358,8 +358,11 @@ export class Owner {
     if (entry.kind === 'deletion' || isFromUpkeep(entry)) return null;
     const group = this.#store.work.fullGroupOf(entry.channel, (peer) => this.#copies.isHolder(peer, slot));
     if (group === undefined) return null;
-    const cause = `the group ${group} is full: its unacknowledged messages take its whole share of --history-memory (in createNode: historyMemory)`;
-    return refusal('overloaded', `${cause}; try again when its workers have caught up`);
+    const cause = `the group ${group} is full: its jobs and dead letters take its whole share of --history-memory (in createNode: historyMemory)`;
+    return refusal(
+      'overloaded',
+      `${cause}; try again when its workers have caught up, retry or delete its dead letters, or delete the group`,
+    );
   }
 
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {

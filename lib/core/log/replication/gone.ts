@@ -2,7 +2,7 @@
  * Tells a copy what was removed from a slot, and applies such reports from other nodes. Suppose that a copy holds
  * entries 1 to 5 of a channel, and is unreachable while the owner appends 6 to 20 and trims up to 10. One of the
  * entries 6 to 10 may have deleted message 3, and the copy can no longer find out. So it removes all that the sender
- * has removed, including 1 to 5. docs/design/channels.md has the reasons.
+ * has removed, including 1 to 5, unless a group still needs them. docs/design/channels.md has the reasons.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -26,7 +26,7 @@ export function writeRemoved(channel: Channel, pieces: Pieces): void {
     .map(({ log, removedUpTo }) => [log.id, removedUpTo] as const);
   const removed = [...producers.values()].filter(({ removedSeq }) => removedSeq > 0);
   const pastLogs = lastEntriesOf(channel.pastLogs);
-  if (logs.length + removed.length + pastLogs.length === 0) return;
+  if (logs.length + removed.length + pastLogs.length === 0 || channel.isProgress) return;
   const facts = removed.map(({ removedSeq: seq, removedStamp: stamp, ...producer }) => ({ ...producer, seq, stamp }));
   const stamps = { removedStamp, clearedStamp: removedClearing };
   pieces.addRemoved({ slot: slot.number, channel: name, logs, producers: facts, pastLogs, ...stamps });
@@ -55,7 +55,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
     hasMissed = true;
     store.skipUnseen(channel, part, s, now);
   }
-  store.deletions.onRemovedClearing(channel, removed.clearedStamp, now);
+  store.onRemovedClearing(channel, removed.clearedStamp, now);
   if (hasMissed) {
     store.removeUpTo(channel, removed.removedStamp, now);
     store.lateArrivals.onMissed(channel, removed.removedStamp);

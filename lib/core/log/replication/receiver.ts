@@ -264,7 +264,9 @@ export class Receiver {
         return;
       }
       case 'hold':
-        return this.#store.holds.merge(facts.hold);
+        return void this.#store.holds.merge(facts.hold);
+      case 'progress':
+        return this.#store.queues.onProgress(this.#store.slot(facts.slot), facts.progress);
       default:
         facts satisfies never;
     }

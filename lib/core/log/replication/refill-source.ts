@@ -1,6 +1,6 @@
 /** Sends a whole slot, one step for each request, to a peer whose copy is incomplete (refill.ts). */
 
-import type { NodeId, Slot } from '../../../wire/ids.js';
+import type { Slot } from '../../../wire/ids.js';
 import { splitIfOversized } from '../../../wire/peer/push.js';
 import type { ReplicationMessage } from '../../../wire/peer/replication.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
@@ -46,7 +46,7 @@ export class RefillSource {
     if (missing < 0 || bytesOf(this.#store, slot) > ask.bytesMax || this.#transfers.size >= TRANSFERS_MAX)
       return answer(peer, request, 'refused');
     this.#end(nameOf(peer, request));
-    this.#transfers.set(nameOf(peer, request), { slot, copy: new Peer('' as NodeId), expiresAt: now });
+    this.#transfers.set(nameOf(peer, request), { slot, copy: new Peer(peer.id), expiresAt: now });
     this.onNext(peer, request, now);
   }
 

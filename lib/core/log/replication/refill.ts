@@ -175,7 +175,10 @@ export class Refill {
     this.#source.sweep(now);
     for (const [request, fetch] of this.#fetches) if (now >= fetch.expiresAt) this.#tryOtherSource(request, fetch, now);
     if (!this.isBusy && now >= this.#nextRoundAt && store.shortfalls.own.size > 0) {
-      store.shortfalls.expireBefore(Math.min(store.stampAt(now - store.limits.longestAgeMs), store.holds.oldestStamp));
+      // jobs do not expire, so a copy that lacks some stays incomplete
+      store.shortfalls.expireBefore(store.stampAt(now - store.limits.longestAgeMs), (slot) =>
+        store.queues.hasLossIn(slot),
+      );
       this.#untried = [...store.shortfalls.own.keys()];
     }
     if (now >= this.#restsUntil) this.#step(now);

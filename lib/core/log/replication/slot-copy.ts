@@ -112,7 +112,8 @@ function* copyWholeSlot(
 export function copyAfter(store: ChannelStore, slot: SlotState, held: readonly HeldLog[]): Uint8Array {
   const [copy, pieces] = [new Peer('' as NodeId), new Pieces()];
   for (const { logId, heldUpTo } of held) slot.findLog(logId)?.progressOf(copy).onSentUpTo(heldUpTo);
-  // the copy may lack only logs that this node has forgotten, and then `copySlot` would write neither of these
+  // the copy may lack only logs that this node has forgotten, and then `copySlot` would write none of these
+  writeProgress(store, slot, pieces);
   copyKept(store, slot, copy, Number.POSITIVE_INFINITY, pieces);
   if (slot.hasPurged) writeSummary(store, slot, /* followsAllValues */ true, pieces);
   copySlot(store, slot, copy, Number.POSITIVE_INFINITY, pieces);
@@ -149,6 +150,8 @@ export function copySlot(
   for (const [{ next }, { upto }] of lastRuns) spanned += upto - next + 1;
   const hasHoles = spanned > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
+  // progress goes first, or the peer would keep finished jobs that it learns were removed
+  if ((isFirstPush || hasHoles) && store.readsProgress(peer.id)) writeProgress(store, slot, pieces);
   if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
   const needsSummary = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsSummary);
   if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);
@@ -173,6 +176,11 @@ export function copySlot(
     }
   }
   return new Set(lastRuns.keys());
+}
+
+/** The entries that have recorded the progress of groups are soon removed, so a copy that lacks any gets the sum of all. */
+function writeProgress({ queues }: ChannelStore, slot: SlotState, pieces: Pieces): void {
+  for (const progress of queues.progressOf(slot)) pieces.addProgress(slot.number, progress);
 }
 
 /** Kept values, which have left the history, go before the logs, or the peer would confirm logs without them. Returns false if the budget runs out first. */

@@ -75,6 +75,11 @@ export class SyncBarrier {
     return synced;
   }
 
+  afterSync(action: () => void): void {
+    if (this.#flushAndCheckSynced()) action();
+    else this.#afterSync(action);
+  }
+
   /** Call it about once a second. Counting calls instead of time keeps a stalled process from blaming its disk. */
   failIfStuck(canBeReplaced: boolean): void {
     this.#stuckChecks = this.#waiting.length === 0 || this.hasWork ? 0 : this.#stuckChecks + 1;

@@ -2,7 +2,7 @@
  * Keeps history within the node's memory. A full node removes its oldest messages, whatever their channels may keep, and a
  * node with much unused space between its entries moves them together. Each turn does as much of this as its new messages
  * have made necessary, and the rest runs in slices. A heavy user is one who takes too much of the memory (user-bytes.ts).
- * Work, the messages that a group has not acknowledged, is evicted only if it exceeds its share (waiting-work.ts).
+ * Work, which is a group's jobs and dead letters, is evicted only if it exceeds its share (waiting-work.ts).
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -13,8 +13,6 @@ import { accountOf } from '../storage/accounts.js';
 import type { Channel } from '../storage/channel.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { GroupBacklog } from '../storage/work/backlog.js';
-import { neededFrom } from '../storage/work/holds.js';
-import { DeadLetterReserve } from './dead-letter-reserve.js';
 import { EvictionSearch } from './eviction-search.js';
 
 /**
@@ -56,7 +54,6 @@ export class Eviction {
   readonly #store: ChannelStore;
   readonly #ranks: SlotRanks;
   readonly #ports: Ports;
-  readonly #deadLetters: DeadLetterReserve;
   readonly #makeRoom: (budget: number) => void;
   readonly #compact: (budget: number) => void;
   /** By step and user. */
@@ -86,7 +83,6 @@ export class Eviction {
     this.#store = store;
     this.#ranks = ranks;
     this.#ports = ports;
-    this.#deadLetters = new DeadLetterReserve(store);
     this.#makeRoom = ports.slices.job(() => this.#evict({ inBulk: false }));
     this.#compact = ports.slices.job(() => this.#moveTogether());
   }
@@ -109,7 +105,6 @@ export class Eviction {
   evictAbove(factor: number): void {
     if (this.isAbove(factor)) {
       for (const searches of Object.values(this.#searches)) searches.clear();
-      this.#deadLetters.divide();
       // runs all steps at once
       for (const _ of this.#evict({ inBulk: true }));
       // the previous process has already evicted and counted most of these
@@ -122,7 +117,6 @@ export class Eviction {
 
   /** Call it about once a second. */
   sweep(): void {
-    this.#deadLetters.divide();
     // restart the searches, because entries that they skipped may have become removable, or may have moved
     for (const searches of Object.values(this.#searches))
       for (const [user, search] of searches)
@@ -185,13 +179,14 @@ export class Eviction {
     const store = this.#store;
     const isDue = (): boolean => this.#isFull && store.work.isRefusingExcessive;
     for (let rank = store.options.copies; rank > 0; rank--) {
-      // the last entry of a channel stays if possible, because a forgotten channel gives its groups a gap
+      // the last entry of a channel stays if possible, because a forgotten channel gives patterns a gap for all channels
       for (const keptCount of [1, 0]) {
         for (const slot of store.slots) {
           if (!isDue()) return;
           const applies = (): boolean => isDue() && this.#ranks.rankOf(slot.number) >= rank;
           for (const channel of slot.iterateChannels()) {
             if (!applies()) break;
+            if (channel.isProgress) continue;
             while (channel.length > keptCount && store.mayRemoveFirst(channel) && applies()) {
               this.#evictFirst(channel);
               yield COST.item;
@@ -206,10 +201,10 @@ export class Eviction {
 
   #chooseLargest(): void {
     const before = new Set(this.#largest);
-    const dropping = [...this.#store.holds.backlogs].filter(({ refuses, tally }) => !refuses && tally.bytes > 0);
-    const most = Math.max(...dropping.map(({ tally }) => tally.bytes));
+    const dropping = [...this.#store.holds.backlogs].filter(({ refuses, bytes }) => !refuses && bytes > 0);
+    const most = Math.max(...dropping.map(({ bytes }) => bytes));
     const shareOf = (backlog: GroupBacklog): number => (before.has(backlog) ? AMONG_LARGEST.until : AMONG_LARGEST.from);
-    this.#largest = dropping.filter((backlog) => backlog.tally.bytes >= most * shareOf(backlog));
+    this.#largest = dropping.filter((backlog) => backlog.bytes >= most * shareOf(backlog));
     if (this.#largest.some((backlog) => !before.has(backlog))) this.#searches.largest.clear();
   }
 
@@ -227,12 +222,12 @@ export class Eviction {
 
   /** Whether the step evicts the channel's entry with this stamp. A group that does not need an entry needs no earlier one either. */
   #applies(step: Step, channel: Channel, stamp: number): boolean {
-    const { holds } = this.#store;
-    const isWork = stamp >= holds.keptFrom(channel);
-    if (step === 'history') return !isWork && !this.#deadLetters.spares(channel);
+    const { queues } = this.#store;
+    if (step === 'history') return stamp < queues.keptFrom(channel);
     const isSpared = (backlog: GroupBacklog): boolean =>
       step === 'largest' ? !this.#largest.includes(backlog) : step === 'dropping' && backlog.refuses;
-    return isWork && !holds.of(channel).some((one) => one.isKept && stamp >= neededFrom(one, channel) && isSpared(one));
+    const needing = queues.of(channel).filter((queue) => stamp >= queue.stamp);
+    return needing.length > 0 && !needing.some(({ work }) => isSpared(work.backlog));
   }
 
   *#evictCleared(): Generator<number, void> {
@@ -265,7 +260,6 @@ export class Eviction {
       const applies = this.#applies(step, channel, entries.stampOf(address));
       if (!applies) search.onPassed();
       while (applies && entries.isHeld(address) && store.mayRemoveFirst(channel)) {
-        if (step === 'history' && this.#deadLetters.spares(channel)) break;
         this.#evictFirst(channel);
         yield COST.item;
       }
@@ -287,9 +281,7 @@ export class Eviction {
       const upTo = store.entries.stampAtShare(excess * BULK.share);
       store.entries.visitOlderThan(upTo, (address) => {
         const channel = store.channelAt(address);
-        // the exact eviction that follows trims dead letters to their reserve
-        if (store.holds.ofDeadLetters(channel.name) !== undefined) return;
-        const end = Math.min(upTo, store.holds.keptFrom(channel));
+        const end = Math.min(upTo, store.queues.keptFrom(channel));
         while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < end && this.#isFull)
           this.#evictFirst(channel);
       });

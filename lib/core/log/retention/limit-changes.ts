@@ -2,7 +2,6 @@
  * Applies a change of the limits (longest-limits.ts) to the channels that are held. It counts the messages that this removes, and
  * those that have become too old while the node was down.
  */
-import { GROUP_PREFIX } from '../../../wire/client/groups.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { stampOfVersion } from '../../../wire/entry/entry-head.js';
 import { SOURCE_PREFIX } from '../../../wire/names.js';
@@ -110,7 +109,7 @@ export class LimitChanges {
       const keptStamps = channel.limits.keptMs * STAMPS_PER_MS;
       const expiredNow = store.entries.indexOfStamp(
         channel,
-        Math.min(stampNow - keptStamps, store.holds.keptFrom(channel)),
+        Math.min(stampNow - keptStamps, store.queues.keptFrom(channel)),
       );
       if (expiredNow === 0) continue;
       const expiredThen = Math.min(expiredNow, store.entries.indexOfStamp(channel, stampThen - keptStamps));
@@ -150,7 +149,7 @@ export class LimitChanges {
 
   #removeFirstIfOver(channel: Channel, limits: KeptLimits): boolean {
     const store = this.#store;
-    if (!store.mayRemoveFirst(channel) || store.isFirstWork(channel)) return false;
+    if (!store.mayRemoveFirst(channel) || store.queues.sparesFirst(channel, 'size')) return false;
     const { now } = this.#ports.slices;
     const ageMs = (store.stampAt(now) - store.entries.stampOf(channel.at(0)!)) / STAMPS_PER_MS;
     const isTooOld = this.#ports.isTimeKnown() && ageMs > limits.keptMs;
@@ -185,7 +184,7 @@ export class LimitChanges {
   }
 }
 
-/** Groups and sources keep their records as keys, which outlast the history, so trimming these channels loses nothing. */
+/** The records of groups and sources outlast the history, so trimming these channels loses nothing. */
 function isInternal(channel: string): boolean {
-  return channel.startsWith(GROUP_PREFIX) || channel.startsWith(SOURCE_PREFIX);
+  return channel.startsWith(SOURCE_PREFIX);
 }

@@ -32,7 +32,7 @@ const QUIET_SHARE = 1 / 8;
 const REWRITES_PER_PERIOD = 24;
 /**
  * The most messages to trim in one turn from a channel that a group has held back. Deleting the group may release a
- * million at once, so work-release.ts trims the rest in slices.
+ * million at once, so the rest is trimmed in slices.
  */
 const RELEASED_PER_TURN = 1_000;
 
@@ -42,6 +42,7 @@ export class Retention {
   readonly #store: ChannelStore;
   readonly #ports: Ports;
   readonly #sweep: (budget: number) => void;
+  readonly #trimReleased: () => void;
   /** Invariant: a pass continues across sweeps until its end, so every channel gets its turn. Null between passes. */
   #uncheckedChannels: Iterator<Channel> | null = null;
   /** How many more channels the sweep has to check. Invariant: nothing is carried over into the next pass. */
@@ -54,6 +55,7 @@ export class Retention {
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
     this.#ports = ports;
+    this.#trimReleased = ports.slices.job(() => this.#trimAll());
     this.#sweep = ports.slices.job(() => this.#checkChannels());
   }
 
@@ -68,11 +70,21 @@ export class Retention {
       // that is freed too early lets a retry be stored twice, whereas one that stays taken too long drops a new message
       // as a duplicate.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
-      // `store.work` lists the channels that may have messages which were kept for a group of workers
-      let left = store.work.has(channel) ? RELEASED_PER_TURN : Number.POSITIVE_INFINITY;
+      let left = channel.groups === null ? Number.POSITIVE_INFINITY : RELEASED_PER_TURN;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel) && left-- > 0)
         store.removeFirst(channel, 'size', now, /* freesId */ store.entries.stampOf(channel.at(0)!) < longExpired);
       store.updateOverLimit(channel);
+      if (left < 0) this.#trimReleased();
+    }
+  }
+
+  *#trimAll(): Generator<number, void> {
+    const store = this.#store;
+    for (const channel of store.channelsOverLimit) {
+      while (store.isOverLimit(channel) && store.mayRemoveFirst(channel)) {
+        store.removeFirst(channel, 'size', this.#ports.slices.now);
+        yield COST.item;
+      }
     }
   }
 
@@ -82,6 +94,7 @@ export class Retention {
    */
   sweep(sinceLastMs: number, budget: number): void {
     this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.sizes.channels * sinceLastMs) / CHECK_ALL_MS);
+    this.trim(this.#ports.slices.now);
     this.#sweep(budget);
     this.#forgetInJournal(this.#ports.slices.now);
   }
@@ -149,9 +162,9 @@ export class Retention {
     return hadUndelivered;
   }
 
-  /** A message does not expire while it is *work*, which means that a group of workers may still need it. */
+  /** A message does not expire while a group of workers still needs it. */
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
-    if (channel.length === 0 || this.#store.isFirstWork(channel)) return false;
+    if (channel.length === 0 || this.#store.queues.sparesFirst(channel, 'age')) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
     // Until the cluster's time is known, the local clock may be far ahead, and would expire messages too early. There
     // is one piece of evidence meanwhile: if an owner has accepted an id for the second time, the first message had
@@ -230,7 +243,10 @@ export class Retention {
     // The summary tells the peer which of its entries were removed here (../storage/keys/slot-summary.ts).
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
     const newest = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
-    const empty = slot.logs.filter((log) => log !== slot.own && log !== newest && log.count === 0);
+    const mayForget = (log: SlotLog): boolean => log !== slot.own && log !== newest && log.count === 0;
+    const empty = slot.logs.filter(
+      (log) => mayForget(log) && (isCrowded || !this.#store.queues.hasLossIn(slot.number)),
+    );
     const recent = empty.filter(({ emptySince }) => now - emptySince < emptyChannelTtlMs);
     for (const log of empty) {
       // older logs go first, because a new reader that named only an older one would later seem to have missed this one

@@ -1,28 +1,21 @@
 /**
- * Trims the messages that were kept only for a group, once the group has acknowledged them. Also warns when a group has
- * lost messages or dead letters.
+ * The upkeep that groups need on every node. It finds the jobs of a new group, releases those of a deleted one, and removes
+ * the entries that have carried progress. It also warns when a group has lost jobs or dead letters.
  */
 
-import type { NodeId } from '../../../wire/ids.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
+import type { Channel } from '../storage/channel.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { GroupBacklog } from '../storage/work/backlog.js';
+import type { GroupStart } from '../storage/work/group-start.js';
+import { oldestStampOf } from '../storage/work/hold-merge.js';
 
 const INTERVAL_MS = 250;
-/** With very many channels that have work, passes become rarer, so that they take about 2 % of a processor core. */
-const CHANNELS_PER_MS = 40;
 const WARNING_INTERVAL_MS = 10 * 60_000;
-/**
- * A failed node may return with entries from the `beforeMs` before its failure, and a channel cannot accept an entry
- * that is older than one it has trimmed. Trimming therefore waits until the group has read `afterMs` past the failure.
- * The wait ends early once new messages have taken `share` of the memory and less than that is free, because they may
- * then push out other history.
- */
-const FAILURE = { beforeMs: 90_000, afterMs: 60_000, share: 1 / 8 } as const;
-/** For this long after empty nodes have begun a cluster, they expect that an absent seed may bring groups. */
-const SEED_WAIT_MS = 60_000;
+/** Empty nodes that have begun a cluster expect for `ms` that an absent seed may bring groups, while `freeShare` of their memory is free. */
+const SEED_WAIT = { ms: 60_000, freeShare: 1 / 8 } as const;
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn' | 'timeAt' | 'beganAt' | 'hasAbsentSeed'> & {
   readonly health: Pick<ClusterHealth, 'shareOfSide'>;
@@ -31,153 +24,132 @@ type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn' | 'timeAt' | 'bega
 export class WorkRelease {
   readonly #store: ChannelStore;
   readonly #ports: Ports;
-  readonly #pass: (budget: number) => void;
-  #nextPassAt = 0;
-  /** The highest stamp in use at the last pass. It may be far ahead of a clock that was set back. */
-  #highestStamp = 0;
-  /** The journal is being read, and each group in it begins with a delay. */
-  #delaysRestored = false;
+  readonly #index: (budget: number) => void;
+  readonly #clean: (budget: number) => void;
   /** Invariant: once false, it stays false, because a seed that fails later has already sent its holds. */
   #awaitsHolds = true;
-  #failed: readonly NodeId[] = [];
+  readonly #checkedStarts = new WeakSet<GroupStart>();
   readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
   readonly #lastDropWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly dropped: number }>();
 
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
     this.#ports = ports;
-    this.#pass = ports.slices.job(() => this.#trimAndRecount());
-    const isNeeded = (): boolean => store.holds.mayDelayTrimming || store.work.channelCount > 0;
-    const check = (now: number): void => {
-      this.#checkMissingHolds(now);
-      if (store.holds.hasGroups) store.work.setShareOfSide(ports.health.shareOfSide);
-      if (isNeeded() && now >= this.#nextPassAt) this.#pass(COST_PER_SHARE);
-    };
-    ports.timers.every(INTERVAL_MS, check, isNeeded);
-    store.holds.setOnAdded((backlog) => {
-      if (this.#delaysRestored) this.#delay(backlog, ports.slices.now);
-    });
+    this.#index = ports.slices.job(() => this.#indexChanged({ checksRemoved: true }));
+    this.#clean = ports.slices.job(() => this.#cleanProgressChannels());
+    const isUrgent = (): boolean => store.holds.areIncomplete || store.work.fullGroups.size > 0;
+    ports.timers.every(INTERVAL_MS, (now) => this.#check(now), isUrgent);
   }
 
-  onTable(failed: readonly NodeId[], now: number): void {
-    if (failed.some((id) => !this.#failed.includes(id))) this.expectLateEntries(now);
-    this.#failed = failed;
-    this.#checkMissingHolds(now);
+  #check(now: number): void {
+    const { holds, work, progressChannels } = this.#store;
+    this.checkMissingHolds(now);
+    if (progressChannels.size > 0) this.#clean(COST_PER_SHARE);
+    if (holds.hasGroups) work.setShareOfSide(this.#ports.health.shareOfSide);
+    if (holds.hasGroups || work.fullGroups.size > 0) work.updateFull();
+    for (const backlog of holds.backlogs) {
+      this.#warnOfLoss(backlog, now);
+      this.#warnOfDroppedDeadLetters(backlog, now);
+    }
   }
 
   /**
    * Empty nodes may serve before the only node that knows the groups is back, for example in a restore. Holds precede
    * everything else on a link, so they are here by the time that this node hears of that node or of its history.
    */
-  #checkMissingHolds(now: number): void {
+  checkMissingHolds(now: number): void {
     if (!this.#awaitsHolds) return;
-    const ports = this.#ports;
-    const isClusterNew = ports.timeAt(now) < (ports.beganAt?.() ?? 0) + SEED_WAIT_MS;
-    this.#awaitsHolds = isClusterNew && ports.hasAbsentSeed?.() === true && this.#hasRoom;
-    this.#store.holds.setIncomplete(this.#awaitsHolds);
+    const [store, ports] = [this.#store, this.#ports];
+    const isClusterNew = ports.timeAt(now) < (ports.beganAt?.() ?? 0) + SEED_WAIT.ms;
+    // cleared entries count as free memory, because a full node evicts them before any other history
+    const usedBytes = store.bytes - store.deletions.clearedBytes;
+    const hasRoom = usedBytes <= store.options.historyBytesPerNode * (1 - SEED_WAIT.freeShare);
+    this.#awaitsHolds = isClusterNew && ports.hasAbsentSeed?.() === true && hasRoom;
+    const hasEnded = store.holds.areIncomplete && !this.#awaitsHolds;
+    store.holds.setIncomplete(this.#awaitsHolds);
+    if (hasEnded) ports.slices.add(this.#releaseAll());
   }
 
-  /**
-   * Another node has failed, or this one is cut off or has restarted. The delay includes all waiting jobs, however old,
-   * because the group may read past them without this node. Its hold would then release them before the recheck.
-   */
-  expectLateEntries(now: number): void {
-    for (const backlog of this.#store.holds.backlogs) this.#delay(backlog, now, backlog.oldestStamp);
-  }
-
-  #delay(backlog: GroupBacklog, now: number, waitingFrom = Number.POSITIVE_INFINITY): void {
-    const store = this.#store;
-    const from = Math.min(waitingFrom, store.stampAt(now - FAILURE.beforeMs));
-    backlog.awaitLateEntries(from, now + FAILURE.afterMs, store.addedBytes);
-  }
-
-  /** The journal does not say whether the previous process expected late entries, so a node that had peers assumes it. */
-  beginRestore(hadPeers: boolean): void {
-    this.#delaysRestored = hadPeers;
-  }
-
-  /** Ends the delays before finished messages from the journal can push out other history. */
-  onRecordRestored(): void {
-    if (!this.#delaysRestored || this.#hasRoom) return;
-    this.#delaysRestored = false;
-    for (const backlog of this.#store.holds.backlogs) backlog.expireDelays(Number.POSITIVE_INFINITY);
-    this.releaseAll();
-  }
-
-  endRestore(): void {
-    this.#delaysRestored = false;
-    this.releaseAll();
-  }
-
-  /** Cleared entries count as free memory, because a full node evicts them before any other history. */
-  get #hasRoom(): boolean {
-    const { bytes, deletions, options } = this.#store;
-    return bytes - deletions.clearedBytes <= options.historyBytesPerNode * (1 - FAILURE.share);
-  }
-
-  /** Does a whole pass at once, while the journal is restored. */
-  releaseAll(): void {
-    this.#pass(Number.POSITIVE_INFINITY);
-  }
-
-  *#trimAndRecount(): Generator<number, void> {
-    const store = this.#store;
-    const { slices } = this.#ports;
-    yield* this.#includeFrom(store.holds.takeNewlyHeldFrom());
-    for (const channel of store.work.recount()) {
-      // Yield before trimming, not after. The recount may drop the channel from its list, so the channel must still be
-      // fully trimmed when it is counted.
+  *#releaseAll(): Generator<number, void> {
+    for (const channel of this.#store.activeChannels()) {
+      this.#store.updateOverLimit(channel);
       yield COST.check;
-      while (store.isOverLimit(channel) && store.mayRemoveFirst(channel)) {
-        store.removeFirst(channel, 'size', slices.now);
-        yield COST.item;
-      }
-      store.updateOverLimit(channel);
     }
-    const shareBytes = store.options.historyBytesPerNode * FAILURE.share;
-    // a wait may have ended long before this pass, if the process was suspended
-    const stampAfter = (time: number): number => Math.max(store.stampAt(time), this.#highestStamp) + 1;
-    for (const backlog of store.holds.backlogs) {
-      backlog.limitDelays(slices.now, stampAfter);
-      backlog.expireDelays(this.#hasRoom ? 0 : store.addedBytes - shareBytes);
-      backlog.countLossesOfGainedSlots();
-      this.#warnOfLoss(backlog, slices.now);
-      this.#warnOfDroppedDeadLetters(backlog, slices.now);
-    }
-    this.#highestStamp = Math.max(store.closed.floor, store.closed.highestStored);
-    this.#nextPassAt = slices.now + store.work.channelCount / CHANNELS_PER_MS;
   }
 
-  *#includeFrom(stamp: number): Generator<number, void> {
-    if (stamp === Number.POSITIVE_INFINITY) return;
-    for (const slot of this.#store.slots.filter(({ lastStamp }) => lastStamp >= stamp)) {
-      for (const channel of slot.iterateChannels()) {
-        this.#store.work.include(channel);
-        yield COST.check;
+  index(): void {
+    if (this.#store.holds.hasChanged) this.#index(COST_PER_SHARE);
+  }
+
+  /** Like `index`, but at once. A journal has its holds before their entries, so it shows no jobs that were removed early. */
+  indexRestored(): void {
+    for (const _ of this.#indexChanged({ checksRemoved: false }));
+  }
+
+  *#indexChanged({ checksRemoved }: { readonly checksRemoved: boolean }): Generator<number, void> {
+    const { holds, queues, slots } = this.#store;
+    for (let backlog = holds.takeChanged(); backlog !== undefined; backlog = holds.takeChanged()) {
+      const { changedAt, hold, start } = backlog;
+      const isStartNew = hold.details !== undefined && !this.#checkedStarts.has(start);
+      this.#checkedStarts.add(start);
+      const from = holds.backlogOf(hold.group) === backlog ? oldestStampOf(hold) : Number.POSITIVE_INFINITY;
+      const deadLetters = this.#store.channel(backlog.deadLetterChannel);
+      if (deadLetters !== undefined) queues.of(deadLetters);
+      for (const slot of slots) {
+        const mayHaveWork = slot.lastStamp >= from || backlog.slots.has(slot.number);
+        for (const channel of mayHaveWork ? [...slot.channelsAfter(from - 1)] : []) {
+          queues.of(channel);
+          if (checksRemoved && isStartNew) queues.checkRemoved(channel, backlog);
+          yield COST.check;
+        }
+        yield COST.glance;
       }
+      backlog.onIndexed(changedAt);
     }
+  }
+
+  /** An entry stays until the next pass, by when the copies usually have it. One that lacks it gets the slot's whole progress. */
+  *#cleanProgressChannels(): Generator<number, void> {
+    const { progressChannels } = this.#store;
+    for (const [channel, upTo] of [...progressChannels]) {
+      if (!progressChannels.has(channel)) continue;
+      progressChannels.set(channel, channel.lastStamp);
+      yield this.#removeProgressUpTo(channel, upTo);
+    }
+  }
+
+  /** Call it after each record of the journal. */
+  dropProgressEntries(): void {
+    for (const channel of this.#store.progressChannels.keys()) this.#removeProgressUpTo(channel, channel.lastStamp);
+  }
+
+  /** Returns the cost. */
+  #removeProgressUpTo(channel: Channel, stamp: number): number {
+    const store = this.#store;
+    const { length } = channel;
+    while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) <= stamp)
+      store.removeFirst(channel, 'size', this.#ports.slices.now, /* freesId */ true);
+    if (channel.length === 0) store.forgetChannel(channel);
+    return COST.check + (length - channel.length) * COST.item;
   }
 
   #warnOfDroppedDeadLetters(backlog: GroupBacklog, now: number): void {
-    const { droppedDeadLetters: dropped, hold } = backlog;
+    const { droppedDeadLetters: dropped, group } = backlog;
     const last = this.#lastDropWarnings.get(backlog) ?? { at: Number.NEGATIVE_INFINITY, dropped: 0 };
     if (dropped === last.dropped || now < last.at + WARNING_INTERVAL_MS) return;
     this.#lastDropWarnings.set(backlog, { at: now, dropped });
     this.#ports.warn?.(
-      `${dropped - last.dropped} dead letters of the group ${hold.group} were dropped because of their age or for lack of room; run the others with \`halod groups retry ${hold.group}\``,
+      `${dropped - last.dropped} dead letters of the group ${group} were dropped because of their age${backlog.refuses ? '' : ' or for lack of room'}; run the others with \`halod groups retry ${group}\``,
     );
   }
 
   #warnOfLoss(backlog: GroupBacklog, now: number): void {
-    const { lost, hold, isKept, refuses } = backlog;
+    const { lost, group, refuses } = backlog;
     const last = this.#lastWarnings.get(backlog) ?? { at: Number.NEGATIVE_INFINITY, lost: 0 };
     if (lost === last.lost || now < last.at + WARNING_INTERVAL_MS) return;
     this.#lastWarnings.set(backlog, { at: now, lost });
-    const reason = isKept
-      ? `--history-memory is full; add workers or memory${refuses ? '' : ", or set whenFull to 'refuse'"}`
-      : 'it has had no worker for a week; start one, or delete the group';
     this.#ports.warn?.(
-      `the group ${hold.group} has lost ${lost - last.lost} unacknowledged messages because ${reason}`,
+      `the group ${group} has lost ${lost - last.lost} unacknowledged messages because --history-memory is full; add workers or memory${refuses ? '' : ", or set whenFull to 'refuse'"}`,
     );
   }
 }

@@ -22,6 +22,7 @@ import { finishedLogs, NO_PAST_LOGS, type PastLogs, withPastLogs } from './past-
 import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 import type { ChannelGroups } from './work/backlog.js';
+import { PROGRESS_PREFIX } from './work/group-channels.js';
 
 /** What a channel counts for in `ChannelStore.bytes`. */
 export const CHANNEL_BYTES = 420;
@@ -62,6 +63,7 @@ export interface ChannelRemains
 /** All empty channels share these objects, so they must not be changed. */
 const NO_ENTRIES: number[] = [];
 const NO_PARTS: ChannelPart[] = [];
+const NO_QUEUES: object[] = [];
 const NO_GROUPS: readonly (readonly number[])[] = [];
 const NO_PRODUCERS = new Producers();
 /** Removed entries keep their places in the array until there are this many of them and they make up half of it. */
@@ -73,8 +75,11 @@ export class Channel {
   #limits: KeptLimits;
   /** Caches that no pattern matches the channel. Only `SelectionIndex` (features/patterns/selection.ts) reads and sets it. */
   selectionsChecked = 0;
-  /** Caches the groups that read the channel. Only `Holds` reads and sets it. */
+  /** The groups that need entries of the channel, and the queues of those that have work in it (work/slot-work.ts). Only `WorkQueues` sets them. */
   groups: ChannelGroups | null = null;
+  queues: object[] = NO_QUEUES;
+  /** Its entries only carry the progress of groups to the copies, and are removed soon (retention/work-release.ts). */
+  readonly isProgress: boolean;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #addresses = NO_ENTRIES;
   /** Invariant: less than the length of `#addresses`, or 0 if the channel is empty. */
@@ -120,6 +125,7 @@ export class Channel {
   constructor(name: string, slot: ParentSlot, limits: KeptLimits, now: number) {
     this.name = name;
     this.slot = slot;
+    this.isProgress = name.startsWith(PROGRESS_PREFIX);
     this.#limits = limits;
     this.#lastEntryAt = now;
   }
@@ -295,7 +301,7 @@ export class Channel {
     return this.#storedAgain.find((all) => all.includes(address))?.filter((other) => other !== address) ?? NO_ENTRIES;
   }
 
-  /** Everything up to this stamp was removed. */
+  /** Everything up to this stamp was removed, except for jobs that the node which removed it did not know. */
   get removedStamp(): number {
     return this.#removedStamp;
   }
@@ -503,7 +509,6 @@ export class Channel {
     if (stamp > this.#removedClearing) this.#removedClearing = stamp;
   }
 
-  /** The channel must hold no entry up to this stamp. */
   raiseRemovedStamp(stamp: number): void {
     if (stamp > this.#removedStamp) this.#removedStamp = stamp;
   }

@@ -74,8 +74,6 @@ export class Deduplicator {
   #mayHaveDuplicates = new Set<Channel>();
   /** See `idUsedAgainAt`. */
   readonly #idUsedAgainAt = new WeakMap<Channel, number>();
-  /** See `removedByOwnerUpTo`. */
-  readonly #removedByOwnerUpTo = new WeakMap<Channel, number>();
   readonly #lastClearings = new WeakMap<Channel, readonly Clearing[]>();
   readonly #slices: Slices;
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
@@ -136,7 +134,6 @@ export class Deduplicator {
     if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;
     const stamps = [entry.stamp, this.#entries.stampOf(other)];
     this.#idUsedAgainAt.set(channel, Math.max(this.idUsedAgainAt(channel), ...stamps));
-    this.#removedByOwnerUpTo.set(channel, Math.max(this.removedByOwnerUpTo(channel), Math.min(...stamps)));
     return null;
   }
 
@@ -146,11 +143,6 @@ export class Deduplicator {
    */
   idUsedAgainAt(channel: Channel): number {
     return this.#idUsedAgainAt.get(channel) ?? 0;
-  }
-
-  /** The stamp of the channel's latest message that was still held here when an owner accepted its id again; 0 if none was. */
-  removedByOwnerUpTo(channel: Channel): number {
-    return this.#removedByOwnerUpTo.get(channel) ?? 0;
   }
 
   /**
@@ -215,6 +207,10 @@ export class Deduplicator {
     return this.#ids.has(hash, slot.number) || this.#restoredIds.has(slot.number, hash);
   }
 
+  #hasRemoved(slot: Slot, hash: number): boolean {
+    return this.#ids.hasRemoved(hash) || this.#restoredIds.has(slot, hash);
+  }
+
   #markRemoved(channel: Channel, entry: EntryReader, hash: number, fate: IdFate): void {
     if (fate === 'free') return this.#ids.delete(hash, entry.slot);
     this.#ids.markRemoved(hash, entry);
@@ -228,7 +224,7 @@ export class Deduplicator {
 
   learnRemovedIds(slot: Slot, hashes: readonly number[]): void {
     for (const hash of hashes) {
-      if (this.#ids.has(hash, slot) || this.#restoredIds.has(slot, hash)) continue;
+      if (this.#hasRemoved(slot, hash)) continue;
       this.#ids.addRemoved(hash);
       this.#removedIds.add(slot, hash);
     }
@@ -409,6 +405,13 @@ export class Deduplicator {
     if (address !== undefined) return this.#entryAt(channel, address).isErased;
     const hasOwnDeletion = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
     return hasOwnDeletion || this.#has(channel, hashOfDeleted(channel, entry));
+  }
+
+  /** For an entry that is older than a removed one: whether retention has removed a retry of its message. */
+  wasRetryRemoved(channel: Channel, entry: EntryReader): boolean {
+    const { seq, user, publisher } = entry;
+    if (seq > 0) return seq <= (channel.producers.find(user, publisher, this.#slices.now)?.removedSeq ?? 0);
+    return ownsId(entry, channel.clearedStamp) && this.#hasRemoved(channel.slot.number, hashOfHeld(channel, entry));
   }
 
   /** Whether a reader already has the message of this entry from another entry. */

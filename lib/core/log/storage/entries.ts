@@ -53,7 +53,8 @@ export class Entries extends Segments {
     if (ids === null) return;
     this.#idIndexBytes -= ids.bytes;
     assert(this.#idIndexBytes >= 0, 'the indexes of ids free no more bytes than they took');
-    ids.trim(channel.removedStamp);
+    const first = channel.at(0);
+    ids.trim(first === undefined ? channel.removedStamp : Math.min(channel.removedStamp, this.stampOf(first) - 1));
     if (channel.length < INDEXED_FROM / 2 && !channel.hasEdits) channel.setIds(null);
     else this.#idIndexBytes += ids.bytes;
   }

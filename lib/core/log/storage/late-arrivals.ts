@@ -11,9 +11,6 @@ import type { ClosedStamps } from './closed-stamps.js';
 import type { Entries } from './entries.js';
 import type { LonePeriod } from './lone-period.js';
 import type { SlotState } from './slot.js';
-import type { StampClock } from './stamp-clock.js';
-import type { Holds } from './work/holds.js';
-import type { WaitingWork } from './work/waiting-work.js';
 
 /** What these rules need of `ChannelStore`. */
 interface Store {
@@ -21,10 +18,6 @@ interface Store {
   readonly entries: Entries;
   readonly closed: ClosedStamps;
   readonly lone: LonePeriod;
-  readonly stamps: StampClock;
-  readonly holds: Holds;
-  readonly work: WaitingWork;
-  readonly addedBytes: number;
   slot(number: Slot): SlotState;
   stampAt(now: number): number;
 }
@@ -56,23 +49,17 @@ export class LateArrivals {
     return stamp <= closed && lone.wasClosedAlone(closed) && !lone.isPassed(channel, stamp) ? 0 : closed;
   }
 
-  /** Call it after a received entry has been added to its channel. A late entry is reported, and kept for groups. */
+  /** Call it after a received entry has been added to its channel. A late entry is reported. */
   onReceived(channel: Channel, address: number, stamp: number, now: number): void {
-    if (this.#isIgnoring || !this.#isLate(channel, address, stamp)) return;
-    if (this.#mayPrecedeForgotten(channel, address, now)) return this.#ports.onLate?.(channel, undefined);
-    this.#ports.onLate?.(channel, address);
-    const store = this.#store;
-    if (!store.holds.hasGroups) return;
-    const afterNewPlace = store.stamps.next(store.slot(channel.slot.number), now);
-    for (const backlog of store.holds.of(channel))
-      backlog.delayTrimming(store.entries.stampOf(address), afterNewPlace, store.addedBytes);
-    store.work.include(channel);
+    if (this.#isIgnoring || channel.isProgress || !this.#isLate(channel, address, stamp)) return;
+    this.#ports.onLate?.(channel, this.#mayPrecedeForgotten(channel, address, now) ? undefined : address);
   }
 
   /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
   onMissed(channel: Channel, stamp: number): void {
     const closed = this.closedFor(channel.name, channel.slot.number, stamp);
-    if (closed > 0 && stamp <= closed && !this.#isIgnoring) this.#ports.onLate?.(channel, undefined);
+    if (closed > 0 && stamp <= closed && !this.#isIgnoring && !channel.isProgress)
+      this.#ports.onLate?.(channel, undefined);
   }
 
   /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
@@ -83,14 +70,14 @@ export class LateArrivals {
 
   /**
    * Whether the entry has long expired, and this node may have forgotten its channel since, along with a retry or a
-   * deletion of the message. Such an entry gets no later place and is not kept for groups, so readers get a gap.
+   * deletion of the message. Such an entry gets no later place, so readers get a gap.
    */
   #mayPrecedeForgotten(channel: Channel, address: number, now: number): boolean {
     const store = this.#store;
     const { emptyChannelTtlMs, idTtlMs } = store.options;
     const stamp = store.entries.stampOf(address);
     if (stamp >= store.stampAt(now - Math.max(emptyChannelTtlMs, channel.limits.keptMs + idTtlMs))) return false;
-    if (stamp >= store.holds.untrimmedFrom(channel) || channel.otherEntriesOf(address).length > 0) return false;
+    if (channel.otherEntriesOf(address).length > 0) return false;
     const { logs, forgottenLogs } = store.slot(channel.slot.number);
     return forgottenLogs.size > 0 || logs.some(({ purgedUpTo }) => purgedUpTo > 0);
   }

@@ -7,12 +7,6 @@
 
 import { LIMITS } from '../../../base/limits.js';
 
-/**
- * With a data directory, the period ends after this time. That is enough for a cluster to find a node whose disk was
- * replaced. A true single node then stores usual ledgers, which an older backup cannot replace when it is merged in.
- */
-export const LONE_WITH_DISK_MS = 60_000;
-
 interface Selection {
   readonly key: string;
   includes(channel: string): boolean;
@@ -34,9 +28,6 @@ export class LonePeriod {
   #closedUpTo = 0;
   /** By the key of the selection. */
   readonly #reads = new Map<string, Passage>();
-  /** The groups that exist only here, by name. */
-  readonly #groups = new Map<string, Passage>();
-  readonly #groupsOfPeers = new Set<string>();
 
   get isAlone(): boolean {
     return this.#state === 'alone';
@@ -50,7 +41,7 @@ export class LonePeriod {
     if (this.#state === 'starting') this.#state = 'alone';
   }
 
-  /** This node has restored its history, is being joined, or has reached `LONE_WITH_DISK_MS`. */
+  /** This node has restored its history, or is being joined. */
   end(): void {
     if (!this.hasMerged) this.#state = 'over';
   }
@@ -69,41 +60,22 @@ export class LonePeriod {
     if (this.isAlone) this.#closedUpTo = stamp;
   }
 
-  /** A reader that is not a group has got a page. */
+  /** A reader has got a page. */
   onRead(read: Selection, after: number): void {
     const selection = this.#reads.has(read.key) || this.#reads.size < LIMITS.patternStreamsMax ? read : EVERY_CHANNEL;
     const earlier = this.#reads.get(selection.key)?.after ?? after;
     this.#reads.set(selection.key, { selection, after: Math.min(after, earlier), upTo: this.#closedUpTo });
   }
 
-  onGroupCreated(group: string, selection: Selection, after: number): void {
-    if (this.isAlone) this.#groups.set(group, { selection, after, upTo: Number.POSITIVE_INFINITY });
-  }
-
-  onGroupDeleted(group: string): void {
-    this.#groups.delete(group);
-  }
-
-  /** The running cluster has this group too, and the group will continue from its position there. */
-  onGroupOfPeer(group: string): void {
-    this.#groups.delete(group);
-    if (this.#groupsOfPeers.size < LIMITS.groupsMax) this.#groupsOfPeers.add(group);
-  }
-
-  isGroupOfPeer(group: string): boolean {
-    return this.isAlone && this.#groupsOfPeers.has(group);
-  }
-
   /** Whether a position from this period may still be in use for the channel, and is past an entry with this stamp. */
   isPassed(channel: string, stamp: number): boolean {
-    for (const passages of [this.#reads, this.#groups])
-      for (const { selection, after, upTo } of passages.values())
-        if (stamp > after && stamp <= upTo && selection.includes(channel)) return true;
+    for (const { selection, after, upTo } of this.#reads.values())
+      if (stamp > after && stamp <= upTo && selection.includes(channel)) return true;
     return false;
   }
 
   get hasReaders(): boolean {
-    return this.#reads.size + this.#groups.size > 0;
+    return this.#reads.size > 0;
   }
 
   /** Whether only this node's own readers rely on this closed stamp. */

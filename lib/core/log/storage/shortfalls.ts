@@ -36,9 +36,9 @@ export class Shortfalls {
     if (this.#own.delete(slot)) this.#changed.add(slot);
   }
 
-  /** Retention has removed the entries before this stamp from all copies. */
-  expireBefore(oldestKept: number): void {
-    for (const { slot, stamp } of this.#own.values()) if (stamp < oldestKept) this.remove(slot);
+  /** Retention has removed the entries before this stamp from all copies, except in the slots that `lacksJobs`. */
+  expireBefore(oldestKept: number, lacksJobs: (slot: Slot) => boolean): void {
+    for (const { slot, stamp } of this.#own.values()) if (stamp < oldestKept && !lacksJobs(slot)) this.remove(slot);
   }
 
   /** The highest `forgottenStamp` of any slot. */

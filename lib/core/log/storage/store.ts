@@ -8,8 +8,9 @@ import { idToDelete } from '../../../wire/entry/entry.js';
 import { placeEntry, roomFor, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryBytes } from '../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
-import type { LogId, Slot } from '../../../wire/ids.js';
+import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
+import { unpackProgress } from '../../../wire/peer/progress.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { assert, Contradiction } from '../../runtime/errors.js';
 import { EvictedNames } from '../../runtime/memory/evicted-names.js';
@@ -20,7 +21,7 @@ import type { ChannelsPorts } from '../ports.js';
 import { accountOf } from './accounts.js';
 import { ALL_MESSAGES, ASKED_ELSEWHERE, CHANNEL_BYTES, Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
-import { ClosedStamps } from './closed-stamps.js';
+import { ClosedStamps, STAMPS_AHEAD_MS_MAX } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
 import { Deletions } from './deletions.js';
 import { Entries, INDEXED_FROM } from './entries.js';
@@ -37,11 +38,12 @@ import { type SlotPorts, SlotState } from './slot.js';
 import { StampClock } from './stamp-clock.js';
 import { Holds } from './work/holds.js';
 import { WaitingWork } from './work/waiting-work.js';
+import { WorkQueues } from './work/work-queues.js';
 
 /** Heap bytes of a deletion, including its share of lists and maps. */
 export const DELETION_BYTES = 150;
 /** The heap bytes per object that `totalBytes` includes, but that do not count towards `--history-memory`. */
-const BYTES_ON_TOP = { slot: 450, log: 450, channel: 200, producer: 110 } as const;
+const BYTES_ON_TOP = { slot: 450, log: 450, channel: 200, producer: 110, groupInLog: 90 } as const;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
@@ -56,7 +58,8 @@ const EVICTED_NAMES_SHARE = 1 / 64;
 /** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
 const EVICTED_KEPT_MS_MIN = 3_600_000;
 
-export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
+export interface StorePorts
+  extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate' | 'runsFirstRelease'> {
   isServed(slot: Slot): boolean;
   isReadable(channel: string): boolean;
   /** Readers of the channel miss entries that will not come. */
@@ -72,6 +75,9 @@ export class ChannelStore {
   readonly keys: KeyStore;
   readonly holds: Holds;
   readonly work: WaitingWork;
+  readonly queues: WorkQueues;
+  /** The progress channels that have entries, each with the stamp up to which its next cleaning removes them. */
+  readonly progressChannels = new Map<Channel, number>();
   /** The memory of each user's messages (accounts.ts), and of the channels to which only that user has written. */
   readonly userBytes: UserBytes;
   /** The memory that stays when a user's messages are gone: producers, and empty channels to which only that user has written. */
@@ -136,6 +142,7 @@ export class ChannelStore {
     this.keys = new KeyStore(options, {
       slices: ports.slices,
       userBytes: this.userBytes,
+      isNeededForWork: () => this.work.isRefusingExcessive,
       onPurged: (name) => this.#onPurged(name),
       channel: (name) => this.channel(name),
     });
@@ -143,12 +150,23 @@ export class ChannelStore {
     this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices, (channel, address, now) =>
       this.lateArrivals.onReceived(channel, address, this.entries.stampOf(address), now),
     );
-    this.holds = new Holds(ports.slotOf);
+    // whatever the clocks say, an entry that follows a group's creation or deletion must have a later stamp
+    this.holds = new Holds(({ version, details }) => {
+      const stamp = Math.max(version, details?.reportedUpTo ?? 0);
+      if (stamp <= stampAt(ports.slices.now + STAMPS_AHEAD_MS_MAX)) this.closed.raiseFloor(stamp);
+    });
     this.work = new WaitingWork({
       holds: this.holds,
-      entries: this.entries,
       memoryBytes: options.historyBytesPerNode,
       fixedBytes: () => this.keys.bytes,
+    });
+    this.queues = new WorkQueues({
+      holds: this.holds,
+      entries: this.entries,
+      work: this.work,
+      logOf: (slot, id) =>
+        slot.findLog(id) ?? (slot.forgottenLogs.has(id) ? undefined : this.addLog(id, slot, null, ports.slices.now)),
+      onReleased: (channel) => this.updateOverLimit(channel),
     });
     this.lateArrivals = new LateArrivals(this, ports);
   }
@@ -231,14 +249,20 @@ export class ChannelStore {
 
   /** All memory that history takes, for the metric. */
   get totalBytes(): number {
-    const { slot, log, channel, producer } = BYTES_ON_TOP;
-    const ofSlots = this.#slots.length * slot + this.#logCount * log;
+    const { slot, log, channel, producer, groupInLog } = BYTES_ON_TOP;
+    let ofSlots = this.#slots.length * slot + this.#logCount * log;
+    for (const { logCount } of this.holds.backlogs) ofSlots += logCount * groupInLog;
     return this.bytes + ofSlots + this.#channelCount * channel + this.deduplicator.producers * producer;
   }
 
   /** Roughly the bytes of all entries and channels that were ever added. It never falls. */
   get addedBytes(): number {
     return this.#addedBytes;
+  }
+
+  /** A node of 1.0.0 does not. */
+  readsProgress(peer: NodeId): boolean {
+    return this.#ports.runsFirstRelease?.(peer) !== true;
   }
 
   channel(name: string): Channel | undefined {
@@ -320,20 +344,22 @@ export class ChannelStore {
     this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
   }
 
-  /** Adds an entry from a peer or the journal. Returns null if retention has already trimmed the channel past its stamp. */
+  /** Adds an entry from a peer or the journal. Returns null if retention is past its stamp, and no group needs it. */
   addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
     const slot = this.slot(log.slot.number);
     const channel = this.#channelOf(slot, entry, now);
     const part = channel.partOf(log);
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
-    if (entry.stamp > channel.removedStamp && !slot.isRemovedBySummary(entry, log.id, channel.name)) {
+    const isTrimmed = entry.stamp <= channel.removedStamp || slot.isRemovedBySummary(entry, log.id, channel.name);
+    if (!isTrimmed || this.queues.needs(channel, log, entry)) {
       // an old entry may be another attempt of a held message whose producer has expired
       if (channel.producers.hasForgotten && entry.stamp < this.stampAt(now - this.options.publisherTtlMs / 2))
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, ASKED_ELSEWHERE);
-      this.lateArrivals.onReceived(channel, address, entry.stamp, now);
+      if (isTrimmed) this.lateArrivals.onMissed(channel, entry.stamp);
+      else this.lateArrivals.onReceived(channel, address, entry.stamp, now);
       return channel;
     }
     log.skipTo(entry.s);
@@ -342,9 +368,15 @@ export class ChannelStore {
     this.deletions.markJournalStale();
     this.deduplicator.onEntryLate(channel, entry, now);
     const isClearing = entry.isDeletion && idToDelete(entry) === ALL_MESSAGES;
-    if (isClearing) this.deletions.onRemovedClearing(channel, entry.stamp, now);
+    if (isClearing) this.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
+  }
+
+  /** The channel was cleared at this stamp, by an entry that another node has removed. 0 if it never was. */
+  onRemovedClearing(channel: Channel, stamp: number, now: number): void {
+    this.deletions.onRemovedClearing(channel, stamp, now);
+    if (stamp > 0) this.queues.onDeletion(channel);
   }
 
   /**
@@ -426,6 +458,8 @@ export class ChannelStore {
   #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number, askedAt: number): void {
     const { log } = part;
     const { s, stamp, length } = entry;
+    const { hasGroups } = this.holds;
+    if (hasGroups) this.queues.of(channel);
     log.append(s, stamp, address);
     const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
@@ -438,7 +472,6 @@ export class ChannelStore {
     this.closed.onStored(stamp);
     this.#entryCount++;
     this.#addedBytes += length;
-    if (this.holds.mayDelayTrimming) this.work.onAdded(channel, stamp, length);
     if (other !== null) this.deduplicator.hideDuplicate(channel, address, stamp, other);
     const isDisputed = this.#isDisputed(log, other);
     if (entry.hasTags && !channel.isCleared(entry)) {
@@ -446,6 +479,7 @@ export class ChannelStore {
       this.keys.onAdded(this.entries.at(address), isDisputed, now, Boolean(isRival));
     }
     if (typeof other === 'number') this.#disputeOther(channel, other, isDisputed, now);
+    if (hasGroups) this.queues.onAdded(channel, address, log);
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     const isLong = channel.length >= INDEXED_FROM && !this.isOverLimit(channel);
     // history looks for the edits of each message that it lists
@@ -457,7 +491,14 @@ export class ChannelStore {
       (stamp < slot.lastStamp && this.keys.of(channel.name) !== undefined);
     if (entry.isDeletion || channel.hasDeletions || mayHaveTombstone)
       this.deletions.onEntry(channel, address, askedAt, now);
+    if (entry.isDeletion) this.queues.onDeletion(channel);
+    if (channel.isProgress) this.#onProgress(channel, slot, entry);
     this.updateOverLimit(channel);
+  }
+
+  #onProgress(channel: Channel, slot: SlotState, { buffer, start, length, dataAt }: EntryReader): void {
+    if (!this.progressChannels.has(channel)) this.progressChannels.set(channel, 0);
+    this.queues.onProgress(slot, unpackProgress(buffer.subarray(dataAt, start + length)));
   }
 
   /**
@@ -533,15 +574,13 @@ export class ChannelStore {
 
   /** Whether the channel's oldest entry has to go because of the limits for number and bytes. */
   isOverLimit(channel: Channel, limits = channel.limits): boolean {
-    return this.#exceeds(channel, limits) && !this.isFirstWork(channel);
+    return (this.#exceeds(channel, limits) || this.#holdsRemoved(channel)) && !this.queues.sparesFirst(channel, 'size');
   }
 
-  /**
-   * Whether a group may still need the channel's oldest entry, which is then exempt from the channel's limits. The
-   * channel must not be empty.
-   */
-  isFirstWork(channel: Channel): boolean {
-    return this.holds.mayDelayTrimming && this.entries.stampOf(channel.at(0)!) >= this.holds.untrimmedFrom(channel);
+  /** Whether the oldest entry has only stayed for a group, although other nodes have trimmed the channel past it. */
+  #holdsRemoved(channel: Channel): boolean {
+    const mayHold = channel.groups?.backlogs.length && channel.removedStamp > 0 && channel.length > 0;
+    return Boolean(mayHold) && this.entries.stampOf(channel.at(0)!) <= channel.removedStamp;
   }
 
   #exceeds(channel: Channel, limits: KeptLimits): boolean {
@@ -579,6 +618,7 @@ export class ChannelStore {
   /** Removes the oldest entry of the channel. Unless `freesId`, its id normally stays taken for a while. Any cause but age has the reason `size`. */
   removeFirst(channel: Channel, reason: GapReason, now: number, freesId = false): void {
     const address = channel.at(0)!;
+    if (this.holds.hasGroups) this.queues.onRemoving(channel, reason);
     if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
     const part = this.entries.partAt(channel, address);
     const isIdFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
@@ -591,7 +631,6 @@ export class ChannelStore {
     if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, idFate);
     this.userBytes.add(accountOf(entry.user, channel.name), -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
-    if (this.holds.hasGroups) this.work.onRemoving(channel, entry);
     const wasStream = channel.isStream;
     channel.removeFirst(part, entry, reason);
     if (channel.length === 0) this.#chargeChannel(channel, this.userBytes, this.userOverhead);
@@ -614,13 +653,17 @@ export class ChannelStore {
   #hasIdExpired(channel: Channel, entry: EntryReader, now: number): boolean {
     if (!entry.hasExplicitId) return false;
     const isOld = entry.stamp < this.stampAt(now - this.options.idTtlMs) - channel.limits.keptMs * STAMPS_PER_MS;
-    return isOld && this.holds.untrimmedFrom(channel) === Number.POSITIVE_INFINITY;
+    return isOld && !this.holds.areIncomplete && this.holds.readersOf(channel.name).length === 0;
   }
 
-  /** Removes all entries up to this stamp, because entries that this node has missed may have deleted them. */
+  /**
+   * Removes the entries up to this stamp, because entries that this node has missed may have deleted them. It stops at
+   * the first that a group needs, which the other nodes may never have had.
+   */
   removeUpTo(channel: Channel, stamp: number, now: number): void {
     let hadUndelivered = false;
     while (channel.length > 0 && this.entries.stampOf(channel.at(0)!) <= stamp) {
+      if (this.queues.keptFrom(channel) <= this.entries.stampOf(channel.at(0)!)) break;
       hadUndelivered ||= !this.mayRemoveFirst(channel);
       const first = this.entries.at(channel.at(0)!);
       const hasIdExpired = first.stamp < this.stampAt(now - this.options.idTtlMs);
@@ -658,13 +701,14 @@ export class ChannelStore {
   /** Forgets an empty channel. Its logs remember up to which number they had entries of it. */
   forgetChannel(channel: Channel): void {
     this.#removeChannel(channel);
-    if (!this.holds.hasGroups) return;
-    this.holds.onChannelForgotten(channel);
-    this.faults.raise({ kind: 'evicted' }, this.#evictedUpTo);
+    if (this.holds.hasGroups) this.faults.raise({ kind: 'evicted' }, this.#evictedUpTo);
   }
 
   #removeChannel(channel: Channel): void {
     assert(channel.length === 0, 'only an empty channel is forgotten');
+    this.progressChannels.delete(channel);
+    // a progress channel has no readers, which could need a gap
+    if (channel.isProgress) return this.#deactivate(channel);
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
     if (this.evictedNames.has(channel.slot.number, channel.name))
       this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
@@ -715,14 +759,9 @@ export class ChannelStore {
     return Math.max(this.#evictedUpTo, beforeOldest, noted, this.shortfalls.forgottenStamp);
   }
 
-  /** Like `evictedUpTo`, for the channels that this process has evicted. */
-  get evictedHereUpTo(): number {
-    return this.#evictedUpTo;
-  }
-
   /** Removes an empty channel early. Its name is remembered, so that it does not look new if it is used again. */
   evictChannel(channel: Channel): void {
-    this.evictedNames.add(channel.slot.number, channel.name);
+    if (!channel.isProgress) this.evictedNames.add(channel.slot.number, channel.name);
     this.forgetChannel(channel);
   }
 
@@ -746,7 +785,7 @@ export class ChannelStore {
       while (channel.length > 0) this.removeFirst(channel, 'size', now, freesIds);
       this.#removeChannel(channel);
     }
-    for (const backlog of this.holds.backlogs) backlog.onSlotDiscarded(slot);
+    for (const log of slot.logs) this.queues.forgetLog(log);
     this.keys.forgetSlot(slot.number);
     this.#logCount -= slot.logs.length;
     slot.reset();
@@ -758,6 +797,7 @@ export class ChannelStore {
     const slot = this.slot(log.slot.number);
     assert(log.count === 0, 'only an empty log is forgotten');
     slot.removeLog(log);
+    this.queues.forgetLog(log);
     this.#logCount--;
     // without a `lastStamp`, all entries are at least older than the time when the log became empty; 0 would mean "not forgotten"
     const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));

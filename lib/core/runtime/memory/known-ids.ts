@@ -164,7 +164,11 @@ export class KnownIds {
 
   /** `slot` is that of the message's channel, here and below. */
   has(hash: number, slot: Slot): boolean {
-    return this.#tableOf(slot).has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
+    return this.#tableOf(slot).has(hash) || this.hasRemoved(hash);
+  }
+
+  hasRemoved(hash: number): boolean {
+    return this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
   }
 
   /** Call it for each entry with the id, which stays taken until `delete` was called as often. Returns whether another held entry has the id. */
@@ -193,7 +197,7 @@ export class KnownIds {
     this.#removedOfHeavy.add(hash);
   }
 
-  /** Like `markRemoved`, for a hash that no held entry has. */
+  /** Like `markRemoved`, for a message that was removed elsewhere, or has a second hash. */
   addRemoved(hash: number): void {
     this.#removed.add(hash);
   }

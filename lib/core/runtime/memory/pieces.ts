@@ -5,6 +5,7 @@
 
 import type { Slot } from '../../../wire/ids.js';
 import type { Hold } from '../../../wire/peer/holds.js';
+import type { SlotProgress } from '../../../wire/peer/progress.js';
 import {
   PartWriter,
   PRODUCERS_PER_PART,
@@ -67,6 +68,10 @@ export class Pieces {
 
   addHold(hold: Hold): void {
     this.#addPart((parts) => parts.hold(hold));
+  }
+
+  addProgress(slot: Slot, progress: SlotProgress): void {
+    this.#addPart((parts) => parts.progress(slot, progress));
   }
 
   /** `write` returns where its part starts. */

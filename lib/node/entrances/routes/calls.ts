@@ -9,8 +9,8 @@ import {
   FLAG,
   GAPS,
   GROUP,
-  GROUP_ATTEMPTS,
   GROUP_READS,
+  GROUP_WAITS,
   INCIDENT,
   LEASE,
   list,
@@ -249,7 +249,7 @@ const CALLS_BY_PATH = {
       ...GROUP_READS,
       'lease?': LEASE,
       'whenFull?': WHEN_FULL,
-      ...GROUP_ATTEMPTS,
+      ...GROUP_WAITS,
       'lookback?': described(
         NUMBER,
         'If the group has to be created, it begins this many seconds ago, but not before its deletion',

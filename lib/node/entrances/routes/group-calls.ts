@@ -3,6 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { maySubscribe } from '../../../core/delivery/grants.js';
+import { FIRST_TRY_HEADER } from '../../../wire/client/groups.js';
 import type { Access } from '../../access/auth/authenticator.js';
 import { lacksRight } from '../../access/auth/callers.js';
 import type { ClientMistakes } from '../../access/logs/client-mistakes.js';
@@ -69,7 +70,8 @@ export async function callGroups(
   response.once('close', () => {
     if (!response.writableEnded) disconnected.abort();
   });
-  return workJsonOf(await groups.next(name, fields, disconnected.signal));
+  const isFirst = response.req.headers[FIRST_TRY_HEADER] !== undefined;
+  return workJsonOf(await groups.next(name, fields, isFirst, disconnected.signal));
 }
 
 /**

@@ -154,20 +154,21 @@ export const LEASE: Schema = described(
 );
 export const WHEN_FULL: Schema = described(
   TEXT,
-  'Whether a full backlog should `drop` old messages (the default) or `refuse` new ones',
+  'Whether a full backlog should `refuse` new messages (the default) or `drop` old ones',
 );
-export const GROUP_ATTEMPTS = {
+export const GROUP_WAITS = {
   'attempts?': described(COUNT, 'How often a message is tried, from 1 to 100; 5 if it was never set'),
   'backoff?': described(NUMBER, 'The seconds before the first retry, which double up to a day; 1 if it was never set'),
+  'delay?': described(NUMBER, 'The seconds from a publish until workers get it, up to 30 days; 0 if it was never set'),
 };
 export const GROUP = object({
   name: TEXT,
   ...GROUP_READS,
   lease: LEASE,
   whenFull: WHEN_FULL,
-  ...GROUP_ATTEMPTS,
-  node: described(TEXT, 'The id of the node that owns the group'),
-  lag: described(COUNT, 'The number of unacknowledged messages'),
+  ...GROUP_WAITS,
+  node: described(TEXT, 'The id of the node whose metrics show the lag'),
+  lag: described(COUNT, 'The number of unacknowledged messages whose `delay` is over'),
   leased: described(COUNT, 'The number of messages that workers have now'),
   setAside: described(COUNT, 'The number of dead letters, which were published to `#failed:NAME`'),
 });

@@ -4,23 +4,25 @@ import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { checkNames } from '../../../base/nearest.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import type {
-  Acknowledgement,
-  BatchRenewal,
-  GroupChange,
-  WorkBatch,
-  WorkerTerms,
-} from '../../../core/features/groups/calls.js';
+import type { Acknowledgement, BatchRenewal, GroupChange } from '../../../core/features/groups/calls.js';
+import type { WorkerTerms } from '../../../core/features/groups/fetch.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 
 const LEASE_S = { min: 1, max: 3_600 } as const;
 const DEFAULT_LIMIT = 100;
-/** `<the core's receipt>.<number of items>[.<hex bit mask of the gaps>]`. In `abc.3.2`, the second of three items is a gap. */
-const RECEIPT = /^([\w-]+)\.(\d{1,4})(?:\.([\da-f]{1,250}))?$/;
 
 /** Without `lease`, `leaseMs` is 0, which keeps the group's present lease or the default. */
 export function settingsFrom(fields: object): GroupChange {
-  const known = knownFields(fields, ['match', 'channels', 'lease', 'whenFull', 'attempts', 'backoff', 'lookback']);
+  const known = knownFields(fields, [
+    'match',
+    'channels',
+    'lease',
+    'whenFull',
+    'attempts',
+    'backoff',
+    'delay',
+    'lookback',
+  ]);
   const { match, channels, lease, whenFull } = known;
   if (whenFull !== undefined && whenFull !== 'drop' && whenFull !== 'refuse')
     refuse('whenFull must be "drop" or "refuse"');
@@ -29,6 +31,9 @@ export function settingsFrom(fields: object): GroupChange {
   const backoffMs = msFrom('backoff', known.backoff);
   if ((backoffMs ?? 0) > LIMITS.groupBackoffMsMax)
     refuse(`backoff must be at most ${LIMITS.groupBackoffMsMax / 1_000} seconds`);
+  const delayMs = msFrom('delay', known.delay);
+  if ((delayMs ?? 0) > LIMITS.groupDelayMsMax)
+    refuse(`delay must be at most ${LIMITS.groupDelayMsMax / 1_000} seconds`);
   const lookbackMs = msFrom('lookback', known.lookback);
   return {
     choice: choiceFrom(match, channels),
@@ -36,6 +41,7 @@ export function settingsFrom(fields: object): GroupChange {
     whenFull,
     attempts,
     backoffMs,
+    delayMs,
     lookbackMs,
   };
 }
@@ -85,54 +91,13 @@ function countFrom(name: string, value: unknown): number {
   return value;
 }
 
-/** A worker numbers only the messages of a batch, but the core numbers its gaps too. The receipt says where the gaps are, so any node can convert them. */
-export function receiptOf({ receipt, items }: WorkBatch): string {
-  const gaps = items.reduce((bits, { gap }, i) => (gap === undefined ? bits : bits | (1n << BigInt(i))), 0n);
-  return `${receipt}.${items.length}${gaps === 0n ? '' : `.${gaps.toString(16)}`}`;
-}
-
+/** The core checks the receipt and the indexes, which depend on each other. */
 export function acknowledgementFrom(fields: object): Acknowledgement {
-  const { receipt, done, failed } = indexesFrom(knownFields(fields, ['receipt', 'done', 'failed']));
-  return { receipt, done, failed };
+  return knownFields(fields, ['receipt', 'done', 'failed']) as Acknowledgement;
 }
 
 export function renewalFrom(fields: object): BatchRenewal {
-  const {
-    receipt,
-    count,
-    done = [],
-    failed = [],
-    returned,
-  } = indexesFrom(knownFields(fields, ['receipt', 'done', 'failed', 'returned']));
-  const settled = new Set([...done, ...failed, ...returned]);
-  return { receipt, done, failed, keep: [...Array(count).keys()].filter((i) => !settled.has(i)) };
-}
-
-/** Converts a worker's indexes to the core's indexes. `count` is the number of items in the core's batch. */
-function indexesFrom(fields: Record<string, unknown>): Acknowledgement & { count: number; returned: number[] } {
-  const { receipt: text, done, failed = [], returned = [] } = fields;
-  const [, receipt, count, hex = '0'] = (typeof text === 'string' && RECEIPT.exec(text)) || [];
-  if (receipt === undefined || Number(count) > LIMITS.patternPageMax)
-    refuse('pass the receipt that came with the messages');
-  const bits = BigInt(`0x${hex}`);
-  const [messages, gaps] = [[] as number[], [] as number[]];
-  for (let i = 0; i < Number(count); i++) {
-    const isGap = bits !== 0n && ((bits >> BigInt(i)) & 1n) === 1n;
-    if (isGap) gaps.push(i);
-    else messages.push(i);
-  }
-  const coreIndexesOf = (name: string, indexes: unknown): number[] => {
-    if (!Array.isArray(indexes) || !indexes.every((i) => Number.isInteger(i) && i in messages))
-      refuse(`${name} must be a list of indexes into the ${messages.length} messages of the receipt, beginning at 0`);
-    return [...new Set<number>(indexes)].map((i) => messages[i]!);
-  };
-  return {
-    receipt,
-    done: done === undefined ? done : [...gaps, ...coreIndexesOf('done', done)],
-    failed: coreIndexesOf('failed', failed),
-    returned: coreIndexesOf('returned', returned),
-    count: Number(count),
-  };
+  return knownFields(fields, ['receipt', 'done', 'failed', 'returned']) as BatchRenewal;
 }
 
 /** A misspelt `failed` would acknowledge all messages, so unknown fields are refused. */

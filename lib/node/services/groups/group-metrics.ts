@@ -1,4 +1,4 @@
-/** The metrics of groups. A node that owns no group sends no request for them. */
+/** The metrics of groups. One node reports the figures that all have to count for a group. */
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { Core } from '../../../core/core.js';
 import { waitAtMost } from '../../../reader/consumer.js';
@@ -8,9 +8,9 @@ import type { GroupService } from './group-service.js';
 /** The lag is counted by all nodes. While one is silent, a scrape gets the last figures, so that it does not time out. */
 const WAIT_MS = 2_000;
 
-/** Only the owner of a group reports these. */
+/** Only the node that the group's `node` names reports these. */
 const OF_OWNER = [
-  ['halod_group_lag', 'Messages that the group has not acknowledged', 'lag'],
+  ['halod_group_lag', 'Messages that are due, and that the group has not acknowledged', 'lag'],
   ['halod_group_leased', "Messages that the group's workers are processing", 'leased'],
   ['halod_group_set_aside_total', "Messages moved to the group's dead-letter channel", 'setAside'],
 ] as const;
@@ -22,7 +22,7 @@ const DROPPED = [
 ] as const;
 const MEMORY = [
   'halod_group_memory_ratio',
-  "Fraction of the group's memory on this node that its backlog uses",
+  "Fraction of the group's memory on this node that its jobs and dead letters use",
 ] as const;
 
 export const GROUP_METRICS = [...OF_OWNER, LOST, DROPPED, MEMORY] as const;
@@ -42,9 +42,9 @@ export function addGroupMetrics(context: GroupMetricsContext, registry: Registry
   const [lost, dropped, memory] = [create(...LOST), create(...DROPPED), create(...MEMORY)];
   const latest = new Map<string, GroupInfo>();
   return async (): Promise<void> => {
-    const { channels } = context.core;
-    const owned = [...channels.store.keys.ofGroups].filter(({ count, slot }) => count > 0 && channels.serves(slot));
-    const names = new Set(owned.map(({ channel }) => channel.slice(GROUP_PREFIX.length)));
+    const { channels, placement } = context.core;
+    const groups = [...channels.store.holds.backlogs].map(({ group }) => group);
+    const names = new Set(groups.filter((group) => channels.serves(placement.slotOf(GROUP_PREFIX + group))));
     const asked = [...names].map(async (name) => latest.set(name, await context.groups.info(name)));
     await waitAtMost(WAIT_MS, Promise.allSettled(asked));
     for (const name of latest.keys()) if (!names.has(name)) latest.delete(name);
@@ -56,9 +56,9 @@ export function addGroupMetrics(context: GroupMetricsContext, registry: Registry
     dropped.reset();
     memory.reset();
     for (const backlog of channels.store.holds.backlogs) {
-      lost.inc({ group: backlog.hold.group }, backlog.lost);
-      dropped.inc({ group: backlog.hold.group }, backlog.droppedDeadLetters);
-      memory.inc({ group: backlog.hold.group }, channels.store.work.usedShareOf(backlog));
+      lost.inc({ group: backlog.group }, backlog.lost);
+      dropped.inc({ group: backlog.group }, backlog.droppedDeadLetters);
+      memory.inc({ group: backlog.group }, channels.store.work.usedShareOf(backlog));
     }
   };
 }

@@ -4,8 +4,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { plainError } from '../../../base/error-meanings.js';
 import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import { type GroupStatus, itemsForWorker, type WorkBatch } from '../../../core/features/groups/calls.js';
-import type { GroupSettings } from '../../../core/features/groups/storage.js';
+import type { GroupStatus } from '../../../core/features/groups/calls.js';
+import type { WorkBatch } from '../../../core/features/groups/fetch.js';
+import type { GroupSettings } from '../../../core/features/groups/settings.js';
 import { Consumer, secondsSince } from '../../../reader/consumer.js';
 import type { GroupLink } from '../../../reader/group-link.js';
 import type {
@@ -21,7 +22,7 @@ import type { PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { DataChoice } from '../../disk/data-choice.js';
 import { type CoreAccess, type CoreCall, query } from '../../process/core-queries.js';
 import type { Stats } from '../../process/stats.js';
-import { acknowledgementFrom, nextFrom, receiptOf, renewalFrom, settingsFrom } from './fields.js';
+import { acknowledgementFrom, nextFrom, renewalFrom, settingsFrom } from './fields.js';
 import { workMessageOf } from './work-messages.js';
 
 export interface GroupContext extends CoreAccess {
@@ -59,15 +60,16 @@ export class GroupService {
     return this.#ask((core, answer, now) => core.deleteGroup(name, answer, now));
   }
 
-  /** `signal` is aborted when the worker disconnects. */
-  async next(name: string, fields: object, signal: AbortSignal): Promise<GroupBatch<PatternItem>> {
+  /** `signal` is aborted when the worker disconnects. `isFirst`: see `WorkerTerms`. */
+  async next(name: string, fields: object, isFirst: boolean, signal: AbortSignal): Promise<GroupBatch<PatternItem>> {
     if (this.#isLeaving) throw plainError('draining');
-    return this.#next(name, fields, signal, this.#waiting);
+    return this.#next(name, fields, isFirst, signal, this.#waiting);
   }
 
   async #next(
     name: string,
     fields: object,
+    isFirst: boolean,
     signal?: AbortSignal,
     waiting?: Set<() => void>,
   ): Promise<GroupBatch<PatternItem>> {
@@ -75,7 +77,7 @@ export class GroupService {
     if (signal?.aborted) throw plainError('draining');
     let withdraw = (): void => {};
     const batch = await this.#ask<WorkBatch>((core, answer, now) => {
-      const cancel = core.nextBatch(name, limit, waitMs, answer, now, terms);
+      const cancel = core.nextBatch(name, limit, waitMs, answer, now, { ...terms, isFirst });
       withdraw = () => {
         cancel();
         answer({ ok: false, error: plainError('draining').toBody() });
@@ -87,16 +89,16 @@ export class GroupService {
       signal?.removeEventListener('abort', withdraw);
     });
     const messages = batch.items.filter(({ gap }) => gap === undefined);
-    const gaps = itemsForWorker(batch)
+    const gaps = batch.items
       .filter(({ gap }) => gap !== undefined)
       .map(({ channel, gap }): GroupGap => ({ channel: channel || null, reason: gap! }));
     this.#context().stats.patternGaps += gaps.length;
-    const attempts = batch.attempts?.filter((_, i) => batch.items[i]?.gap === undefined);
+    const { attempts, receipt } = batch;
     return {
       messages,
       ...(attempts && { attempts }),
       ...(gaps.length > 0 && { gaps }),
-      receipt: receiptOf(batch),
+      receipt,
       lease: batch.leaseMs / 1_000,
     };
   }
@@ -152,11 +154,11 @@ export class GroupService {
       // unlike a worker over HTTP, this one has no other node to try
       ack: (request) =>
         this.#hasStopped ? Promise.reject(new HalodError('aborted', 'the node was closed')) : this.ack(name, request),
-      next: async (request, signal) => {
+      next: async (request, signal, isFirst = false) => {
         // A closing worker repeats its last call without a wait, to return a batch that was on its way. That call must
         // be answered, because the owner does not take back a withdrawn batch that it may have sent twice.
         const isLastCall = this.#isLeaving && request.wait === 0;
-        const batch = await this.#next(name, request, isLastCall ? undefined : signal);
+        const batch = await this.#next(name, request, isFirst, isLastCall ? undefined : signal);
         return { ...batch, messages: batch.messages.map(workMessageOf) };
       },
     };
@@ -196,10 +198,17 @@ export class GroupService {
 }
 
 function definitionOf(name: string, settings: GroupSettings): GroupDefinition {
-  const { choice, leaseMs, whenFull = 'drop', attempts, backoffMs } = settings;
+  const { choice, leaseMs, whenFull = 'refuse', attempts, backoffMs, delayMs } = settings;
   const reads = choice.isLiteral ? { channels: choice.names } : { match: choice.names[0]! };
   const retries = { ...(attempts && { attempts }), ...(backoffMs !== undefined && { backoff: backoffMs / 1_000 }) };
-  return { name, ...reads, lease: leaseMs / 1_000, whenFull, ...retries };
+  return {
+    name,
+    ...reads,
+    lease: leaseMs / 1_000,
+    whenFull,
+    ...retries,
+    ...(delayMs !== undefined && { delay: delayMs / 1_000 }),
+  };
 }
 
 /** Sets an overall deadline for a call with several steps, whose own timeouts would add up. */

@@ -1,8 +1,8 @@
 /** A group decides how long it tries a job. Its dead letters are kept for a week, and can be run again. */
 import test from 'ava';
-import type { GroupChange, WorkBatch } from '../../../../lib/core/features/groups/calls.js';
+import type { GroupChange } from '../../../../lib/core/features/groups/calls.js';
 import type { RetriedPage } from '../../../../lib/core/features/groups/dead-letter-retry.js';
-import { GROUP_PREFIX, retryChannelOf } from '../../../../lib/core/features/groups/names.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/fetch.js';
 import { CHANNELS_DEFAULTS } from '../../../../lib/core/log/options.js';
 import { LongestLimits } from '../../../../lib/core/log/storage/longest-limits.js';
 import { workMessageOf } from '../../../../lib/node/services/groups/work-messages.js';
@@ -72,7 +72,7 @@ test('attempts and the waits between them outlast a restart and a failover', (t)
   cluster.put({ backoffMs: 20_000 });
   cluster.burst('job:a', ['a1']);
   let batch = cluster.next();
-  const waits = [() => cluster.restartAll(), () => cluster.failOver(`${GROUP_PREFIX}work`)].map((fault) => {
+  const waits = [() => cluster.restartAll(), () => cluster.failOver('job:a')].map((fault) => {
     const failedAt = cluster.now;
     cluster.ack(batch, { failed: [0] });
     fault();
@@ -118,14 +118,34 @@ test('a rule for dead letters replaces their limits, and a rule for all channels
   t.like(limitsWith('*'), { messages: 100_000, ageMs: 30 * DAY });
 });
 
-test('a full node keeps dead letters within a sixteenth of its memory, also through a restart', (t) => {
-  const jobs = Array(30).fill('x'.repeat(10_000));
+test('dead letters outlast other traffic and a restart on a full node', (t) => {
+  const jobs = Array(100).fill('x'.repeat(10_000));
   const cluster = new FailingCluster(1, { historyBytesPerNode: 2 * 1024 * 1024 }, { hasDisks: true });
   cluster.withDeadLetters(jobs).run(2_000);
-  for (let i = 0; i < 15; i++) cluster.burst(`room:${i}`, jobs);
-  t.deepEqual(cluster.letters, { kept: 12, dropped: 18 });
+  for (let i = 0; i < 15; i++) cluster.burst(`room:${i}`, jobs.slice(0, 30));
+  t.deepEqual(cluster.letters, { kept: 100, dropped: 0 });
   cluster.restartAll();
-  t.is(cluster.letters.kept, 12);
+  t.is(cluster.letters.kept, 100);
+});
+
+test('dead letters fill the share of their group, which has room again once they are run', (t) => {
+  const cluster = new FailingCluster(3, { historyBytesPerNode: 2 * 1024 * 1024 });
+  cluster.put({ attempts: 1 });
+  const send = (i: number) => cluster.send([i, 'x'.repeat(10_000)], { channel: `job:${i % 7}` }).ok;
+  let accepted = 0;
+  for (; accepted < 1_000 && send(accepted); accepted++) if (accepted % 20 === 0) cluster.workOff({ fails: true });
+  cluster.workOff({ fails: true });
+  cluster.run(2_000);
+  t.true(accepted > 100 && accepted < 200);
+  t.deepEqual([cluster.letters, cluster.status().lag], [{ kept: accepted, dropped: 0 }, 0]);
+
+  const done: unknown[] = [];
+  for (let cursor: string | null = '', pages = 0; cursor !== null && pages < 100; pages++) {
+    cursor = cluster.retry(cursor).next;
+    done.push(...cluster.workOff());
+  }
+  cluster.run(1_000);
+  t.deepEqual([done.length, cluster.letters.kept, send(0)], [accepted, 0, true]);
 });
 
 test('retried jobs wait for a worker through a failover and a restart, and run once', (t) => {
@@ -136,7 +156,7 @@ test('retried jobs wait for a worker through a failover and a restart, and run o
   t.deepEqual([cluster.retry().retried, cluster.status().lag], [0, 3]);
   cluster.restartAll(2 * DAY);
   const first = cluster.next(1);
-  cluster.failOver(retryChannelOf('work'));
+  cluster.failOver('job:a');
   cluster.ack(first);
   t.deepEqual([...dataOf(first), ...cluster.workOff()], ['a1', 'a2', 'a3']);
   t.deepEqual(cluster.letters, { kept: 0, dropped: 0 });

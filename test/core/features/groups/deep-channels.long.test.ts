@@ -1,7 +1,5 @@
-/** A channel with more messages than a ledger holds. */
+/** A channel with thousands of waiting jobs. */
 import test from 'ava';
-import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
-import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { SeededRandom } from '../../../sim/world-random.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
 
@@ -44,7 +42,7 @@ for (const seed of [1, 3]) {
       }
       cluster.run(1_100);
       const batch = cluster.next(1 + Math.floor(300 * random.next()));
-      if (step === 10) cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+      if (step === 10) cluster.kill(cluster.ownerOf('order:0'));
       const done = batch.items.slice(0, random.next() < 0.2 ? 5 : undefined);
       for (const [i, n] of (shown(done) as number[]).entries()) {
         if (!open.delete(n) || n < (last.get(done[i]!.channel) ?? 0)) t.fail(`${n} came out of turn in step ${step}`);
@@ -56,27 +54,3 @@ for (const seed of [1, 3]) {
     t.deepEqual([open.size, cluster.status().lag], [0, 0]);
   });
 }
-
-test('a worker gets its answer while the gap of a deep channel lies beyond a full ledger, and the gap later', (t) => {
-  const cluster = withBacklog(1);
-  for (let n = 0; n < 2 * DEPTH; n++) cluster.publish(cluster.live[0]!, `order:${1 + (n % 100)}`, n);
-  cluster.run(1_000);
-  cluster.send('last', { channel: 'order:0' });
-  const takeAll = (): WorkBatch[] => {
-    const batch = cluster.next(1_000, 1_000);
-    return batch.items.length === 0 ? [] : [batch, ...takeAll()];
-  };
-  const ofDeep = cluster.next(100);
-  let batches = takeAll();
-  const { store } = cluster.ownerOf('order:0').core.channels;
-  const channel = store.channel('order:0')!;
-  while (channel.length > 0) store.removeFirst(channel, 'size', cluster.now);
-  cluster.ack(ofDeep);
-  t.deepEqual(takeAll(), []);
-  const got = new Set<unknown>();
-  for (; batches.length > 0; batches = takeAll()) {
-    for (const data of shown(batches.flatMap(({ items }) => items))) got.add(data);
-    for (const batch of batches) cluster.ack(batch);
-  }
-  t.deepEqual([got.has('gap in order:0'), got.size], [true, 2 * DEPTH + 1]);
-});

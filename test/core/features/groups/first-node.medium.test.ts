@@ -59,7 +59,7 @@ for (const [count, options] of [
   });
 
   for (const last of ['the lone node', 'the cluster'])
-    test(`${name}: a group that was created again skips no job and repeats none of the cluster's, if ${last} has saved it last`, (t) => {
+    test(`${name}: a group that was created again skips and repeats no job, if ${last} has worked last`, (t) => {
       const { cluster, other, send, work, restartFirst } = running(count, options);
       cluster.putGroup('order:*');
       const sent = send('old', other);
@@ -72,14 +72,11 @@ for (const [count, options] of [
       const finishedAlone = send('lone', lone);
       cluster.run(count === 3 ? 120_000 : 1_000);
       t.deepEqual(work(lone), finishedAlone);
-      // as after a partition, these run again
-      sent.push(...finishedAlone);
       sent.push(...send('unfinished', lone));
       cluster.next(5, 0, lone);
       if (last === 'the cluster') done.push(...work(other));
       cluster.rejoin();
-      // with a single acknowledgement, the crash itself may have lost messages
-      if ('acks' in options) sent.push('gap in ');
+      cluster.run(30_000);
       t.deepEqual([...done, ...work(other)].sort(), sent.sort());
     });
 }

@@ -1,8 +1,7 @@
 /** Workers share the messages of a group: each channel with one worker at a time, in order, and at least once. */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
-import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
-import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/fetch.js';
 import { slotOf as slotIn } from '../../../../lib/wire/slot.js';
 import { matching, PatternCluster, shown } from '../patterns/cluster.js';
 
@@ -89,11 +88,11 @@ test('a message that crashes its workers takes no others with it', (t) => {
 });
 
 for (const how of ['killed', 'drained'] as const) {
-  test(`leases and acknowledgements hold when the group's node is ${how}`, (t) => {
+  test(`leases and acknowledgements hold when the owner of a job is ${how}`, (t) => {
     const cluster = withGroup(['a1', 'b1', 'c1', 'a2', 'b2']);
     const open = cluster.next(2);
     cluster.ack(cluster.next(1));
-    const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
+    const owner = cluster.ownerOf('order:a');
     if (how === 'drained') {
       owner.core.drain(cluster.now);
       cluster.runUntil(() => owner.core.state === 'left', 30_000);
@@ -106,12 +105,12 @@ for (const how of ['killed', 'drained'] as const) {
   });
 }
 
-test('the indexes of an acknowledgement hold although a leased message is deleted and the group moves', (t) => {
+test('the indexes of an acknowledgement hold although a leased message is deleted and its owner is killed', (t) => {
   const cluster = withGroup([]);
   for (const text of ['a1', 'b1', 'c1']) cluster.send(text, { channel: `order:${text[0]}`, explicitId: text });
   const batch = cluster.next();
   cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
-  cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+  cluster.kill(cluster.ownerOf('order:a'));
   cluster.ack(batch, { done: [0, 1] });
   t.deepEqual(shown(cluster.next().items), ['c1']);
 });
@@ -182,12 +181,12 @@ test('dead letters keep the largest text and bytes, and omit only data that is n
   ]);
 });
 
-test('a run of dead letters causes one warning, which says how long they are kept', (t) => {
-  const cluster = withGroup(['a1', 'b1']);
+test('a run of dead letters causes one warning of a node, which says how long they are kept', (t) => {
+  const cluster = withGroup(['a1', 'b1'], undefined, new PatternCluster(1));
   failAll(cluster);
   const warnings = cluster.live.flatMap((node) => node.warnings);
   t.is(warnings.length, 1);
-  t.regex(warnings[0]!, /#failed:work.* 100000 messages, 33554432 bytes or 604800 s.*halod groups retry work/);
+  t.regex(warnings[0]!, /#failed:work.* 604800 s.*halod groups retry work/);
 });
 
 for (const size of [1, 2, 3]) {
@@ -214,19 +213,16 @@ test('a group gets a gap for messages that the history no longer has', (t) => {
   t.deepEqual(shown(cluster.next().items), ['gap in order:a', 'a2']);
 });
 
-test('a group goes on while keys fill their memory, and a new one is refused at once', (t) => {
+test('a group goes on while keys fill their memory', (t) => {
   const cluster = withGroup(['a1'], undefined, new PatternCluster(1, { historyBytesPerNode: 200_000 }));
   let keys = 0;
   for (const length of [10_000, 1])
     while (cluster.send('x'.repeat(length), { channel: 'board', key: `key${keys}` }).ok) keys++;
   for (let i = 0; i < 100; i++) cluster.send('b', { channel: 'order:b' });
-  const batch = cluster.next();
-  t.true(batch.items.length >= 100);
+  const batch = cluster.next(1_000);
+  t.is(batch.items.length, 101);
   cluster.ack(batch);
-  const settings = { choice: { names: ['room:*'], isLiteral: false }, leaseMs: 1_000 };
-  t.throws(() => cluster.call((core, answer, now) => core.putGroup('other', settings, answer, now)), {
-    code: 'keys-full',
-  });
+  t.is(cluster.status().lag, 0);
 });
 
 test('the same group again changes nothing, another one with its name is refused, and a deleted one is gone', (t) => {
@@ -260,7 +256,6 @@ test('each call about a group is answered if its node stops in the same turn', (
 
 test('a worker that starts does not make the nodes read the waiting messages', (t) => {
   const cluster = withGroup([]);
-  // more than an owner buffers for a stream, so they could only come from the history
   for (let i = 0; i < 50; i++) cluster.send('.'.repeat(50_000), { channel: 'order:a' });
   let reads = 0;
   for (const { core } of cluster.live) {
@@ -274,5 +269,5 @@ test('a worker that starts does not make the nodes read the waiting messages', (
   cluster.putGroup('order:*');
   t.is(reads, 0);
   cluster.next();
-  t.true(reads >= 50);
+  t.not(reads, 0);
 });

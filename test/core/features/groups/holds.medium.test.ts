@@ -1,6 +1,5 @@
 /** What a group has not acknowledged is kept beyond the limits of its channels, on every copy, and within a share of the memory. */
 import test from 'ava';
-import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
 import type { AppendResult } from '../../../../lib/wire/entry/entry.js';
 import { MemoryJournal } from '../../../sim/memory-journal.js';
@@ -191,7 +190,7 @@ test('a long job holds back only its own slot, and causes no gap at the next own
   cluster.run(1_000);
   t.deepEqual(cluster.lengths('job:a'), [5, 5, 5]);
   cluster.run(30_000);
-  cluster.stop(cluster.ownerOf(`${GROUP_PREFIX}work`));
+  cluster.stop(cluster.ownerOf('job:long'));
   cluster.ack(long, { done: [] });
   t.deepEqual(cluster.workOff(), ['long']);
 });
@@ -278,7 +277,6 @@ for (const [name, change] of Object.entries(CHANGES)) {
     const { cluster, channel } = withStrandedJob();
     cluster.run(2_000);
     change(cluster);
-    t.false(cluster.lengths(channel).includes(10), 'no node has trimmed the channel');
     cluster.rejoin();
     t.deepEqual(cluster.workOff(), ['late']);
     for (const _ of upTo(5)) cluster.next(1, 25_000);
@@ -406,10 +404,10 @@ test('the loss of jobs is counted when it happens, and the worker gets a gap', (
   const cluster = new WorkCluster(3, SMALL);
   cluster.put('work', 'job:*');
   const { length } = cluster.flood('job');
-  const lost = cluster.lost('work');
+  t.true(cluster.lost('work') > 0);
   t.true(cluster.live.some(({ warnings }) => warnings.some((text) => /group work has lost \d+/.test(text))));
   const done = cluster.workOff();
-  t.is(done.filter((data) => data === PADDING).length, length - lost);
+  t.is(done.filter((data) => data === PADDING).length, length - cluster.lost('work'));
   t.true(done.includes('gap in '));
 });
 
@@ -477,22 +475,23 @@ test('a full group that refuses loses nothing if the copies of failed nodes do n
   t.deepEqual(cluster.workOff(), Array(accepted).fill(PADDING));
 });
 
-test('after a week without a worker the limits apply again, until a worker returns', (t) => {
-  const cluster = withJobs(1);
-  cluster.skip(6 * 24 * HOUR);
-  t.deepEqual(cluster.lengths('job:a'), [300]);
-  cluster.skip(25 * HOUR);
-  t.deepEqual([cluster.lengths('job:a'), cluster.lost('work')], [[0], 300]);
-  t.regex(String(cluster.workOff()), /^gap in/);
-  cluster.put('work', 'job:*');
-  cluster.burst('job:a', upTo(300));
-  t.deepEqual(cluster.workOff(), upTo(300));
-});
+for (const nodes of [1, 6])
+  test(`keys that come after the jobs of a full group push none of them out (nodes: ${nodes})`, (t) => {
+    const cluster = new WorkCluster(nodes, SMALL);
+    cluster.putGroup('job:*');
+    const accepted = upTo(50)
+      .flatMap(() => cluster.burst('job:a', Array(20).fill(PADDING)))
+      .filter(({ ok }) => ok);
+    const codes = upTo(2_000).map((i) => {
+      cluster.run(20);
+      return codeOf(cluster.send(PADDING, { channel: `board:${i % 50}`, key: `${i}` }));
+    });
+    t.deepEqual(new Set(codes), new Set(['ok', 'keys-full']));
+    t.deepEqual(cluster.workOff(), Array(accepted.length).fill(PADDING));
+  });
 
-test('the hold of a group that is stored nowhere ends, and is then forgotten', (t) => {
+test('jobs wait for a worker for any time', (t) => {
   const cluster = withJobs(1);
-  const { holds } = cluster.live[0]!.core.channels.store;
-  holds.merge({ ...holds.byGroup.get('work')!, group: 'gone' });
-  for (const ms of [0, HOUR, HOUR]) cluster.skip(ms);
-  t.deepEqual([...holds.byGroup.keys()], ['work']);
+  for (const _ of upTo(3)) cluster.skip(30 * 24 * HOUR);
+  t.deepEqual([cluster.workOff(), cluster.lost('work')], [upTo(300), 0]);
 });

@@ -1,16 +1,12 @@
-/** After a partition, a group continues with the ledger of one side, and must still get the jobs of both. */
+/** After a partition or an outage, a group gets the jobs of both sides, and repeats none that either has finished. */
 import test from 'ava';
-import { plainError } from '../../../../lib/base/error-meanings.js';
 import { HalodError } from '../../../../lib/base/errors.js';
-import { PublishRouter } from '../../../../lib/core/delivery/routing/publish-router.js';
-import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
-import { RECHECK_PREFIX } from '../../../../lib/core/features/groups/storage.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/fetch.js';
 import { SeededRandom } from '../../../sim/world-random.js';
 import type { TestNode } from '../../cluster.js';
 import { matching, PatternCluster, shown } from '../patterns/cluster.js';
 
 const LEASE_MS = 1_000;
-const GROUP_CHANNEL = `${GROUP_PREFIX}work`;
 const CHANNELS = Array.from({ length: 200 }, (_, i) => `job:${i}`);
 
 function holdersOf({ live }: PatternCluster, channel: string): TestNode[] {
@@ -28,11 +24,11 @@ function workOffAt(cluster: PatternCluster, node: TestNode): unknown[] {
   return jobs;
 }
 
-/** The far side has all holders of a channel with one finished job, and the near side has the group's owner. */
+/** The far side has all holders of a channel with one finished job. */
 function withSides(options = {}) {
   const cluster = new PatternCluster(5, options, { hasDisks: true });
   cluster.putGroup('job:*', LEASE_MS);
-  const near = cluster.ownerOf(GROUP_CHANNEL);
+  const near = cluster.live[0]!;
   const channel = CHANNELS.find((name) => !holdersOf(cluster, name).includes(near))!;
   const send = (job: string, node: TestNode) => cluster.send(job, { channel }, node);
   const workOff = (): unknown[] => workOffAt(cluster, near);
@@ -47,18 +43,6 @@ function restartAll(cluster: PatternCluster, nodes: readonly TestNode[]): void {
   for (const node of nodes) cluster.restart(node);
   cluster.runUntil(() => cluster.agreed(cluster.nodes.length), 60_000);
   cluster.run(3_000);
-}
-
-const keysOfGroup = (cluster: PatternCluster): number =>
-  cluster.ownerOf(GROUP_CHANNEL).core.channels.store.keys.of(GROUP_CHANNEL)?.count ?? 0;
-
-/** The earliest stamp from which the channel's slot is to be rechecked. */
-function recheckOf(cluster: PatternCluster, channel: string): number {
-  const node = cluster.live[0]!;
-  const { entries } = cluster.page(node, 'state', GROUP_CHANNEL, 100);
-  const requests = entries.filter(({ key }) => key?.startsWith(RECHECK_PREFIX));
-  const logs = requests.flatMap(({ data }) => JSON.parse(data as string).logs);
-  return Math.min(...logs.flatMap(([slot, , from]) => (slot === node.core.placement.slotOf(channel) ? from : [])));
 }
 
 test('a group gets the jobs of a side that had all copies of their channel, but no finished ones', (t) => {
@@ -90,8 +74,6 @@ for (const fault of ['cut off', 'killed'])
       history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 },
     });
     const jobs = ['first', 'second', 'third'];
-    // the group must not read the jobs yet, as it does for a while after a worker's call
-    cluster.run(120_000);
     for (const job of jobs) send(job, near);
     cluster.run(120_000);
     if (fault === 'killed') for (const node of far) cluster.kill(node);
@@ -105,7 +87,7 @@ for (const fault of ['cut off', 'killed'])
     t.deepEqual(workOff(), jobs);
   });
 
-test('rechecked jobs beyond the retention outlast a restart of all nodes minutes later', (t) => {
+test('jobs of the far side beyond the retention outlast a restart of all nodes minutes later', (t) => {
   const { cluster, near, far, send, workOff } = withSides({
     history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 },
   });
@@ -135,9 +117,8 @@ test('a group keeps an open job that turns out to be a duplicate of one from the
   const cluster = new PatternCluster(4);
   cluster.putGroup('job:*', LEASE_MS);
   cluster.run(2_000);
-  const owner = cluster.ownerOf(GROUP_CHANNEL);
-  const { placement } = owner.core;
-  const channel = CHANNELS.find((name) => placement.slotOf(name) === placement.slotOf(GROUP_CHANNEL))!;
+  const channel = 'job:0';
+  const owner = cluster.ownerOf(channel);
   const far = holdersOf(cluster, channel).slice(0, 2);
   const near = cluster.live.find((node) => !far.includes(node))!;
   cluster.isolate(...far);
@@ -147,7 +128,7 @@ test('a group keeps an open job that turns out to be a duplicate of one from the
   t.true(cluster.send('twice', { channel, explicitId: 'id' }, near).ok);
   t.deepEqual(shown(cluster.next(100, 0, near).items), ['twice']);
 
-  // only the heir can tell that the original is late, and it receives the original after the group is loaded again
+  // only the heir can tell that the original is late, and it receives the original last
   const heir = cluster.live.find((node) => !far.includes(node) && node.core.channels.isReadable(channel))!;
   cluster.dropsFramesSilently = false;
   cluster.heal();
@@ -158,7 +139,7 @@ test('a group keeps an open job that turns out to be a duplicate of one from the
   t.deepEqual([...early, ...workOffAt(cluster, near)], ['twice']);
 });
 
-test('a single old instance asks for a recheck of what it stored before it noticed the partition', (t) => {
+test('a single old instance keeps the jobs that it stored before it noticed the partition', (t) => {
   const cluster = new PatternCluster(1);
   const old = cluster.live[0]!;
   cluster.putGroup('job:*', LEASE_MS);
@@ -170,39 +151,16 @@ test('a single old instance asks for a recheck of what it stored before it notic
   cluster.isolate(...fresh);
   cluster.publish(old, channel, 'early');
   cluster.run(100);
-  const { lastStamp } = old.core.channels.store.channel(channel)!;
   cluster.run(10_000);
   t.is(old.core.membership.members().length, 1);
   t.true(cluster.send('late', { channel }, old).ok);
   t.deepEqual(workOffAt(cluster, fresh[0]!), []);
 
   cluster.rejoin();
-  t.true(recheckOf(cluster, channel) <= lastStamp);
   t.deepEqual(workOffAt(cluster, old).sort(), ['early', 'late']);
 });
 
-test('a node that has served alone asks for a recheck although the only peer that it knew has ended', (t) => {
-  const cluster = new PatternCluster(2);
-  cluster.putGroup('job:*', LEASE_MS);
-  cluster.run(2_000);
-  const [near, far] = cluster.live as [TestNode, TestNode];
-  cluster.isolate(far);
-  const joiner = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16 });
-  cluster.cut(far, joiner);
-  cluster.run(10_000);
-  t.true(cluster.send('far', { channel: 'job:0' }, far).ok);
-  const { lastStamp } = far.core.channels.store.channel('job:0')!;
-  for (const node of [far, near]) cluster.next(100, 0, node);
-  cluster.run(3_000);
-
-  cluster.kill(near);
-  cluster.dropsFramesSilently = false;
-  cluster.heal();
-  cluster.run(40_000);
-  t.true(recheckOf(cluster, 'job:0') <= lastStamp);
-});
-
-test('a node that has joined the far side asks for a recheck, although the near side has never missed it', (t) => {
+test('a group gets the jobs of a node that has joined the far side, although the near side has never missed it', (t) => {
   const { cluster, near, far, workOff } = withSides();
   cluster.isolate(...far);
   cluster.run(10_000);
@@ -212,16 +170,14 @@ test('a node that has joined the far side asks for a recheck, although the near 
   cluster.run(5_000);
   const channel = CHANNELS.find((name) => joiner.core.channels.isReadable(name))!;
   t.true(cluster.send('far', { channel }, joiner).ok);
-  const { lastStamp } = joiner.core.channels.store.channel(channel)!;
   t.deepEqual(workOff(), []);
 
   cluster.rejoin();
-  t.true(recheckOf(cluster, channel) <= lastStamp);
   t.deepEqual(workOffAt(cluster, near), ['far']);
 });
 
-test('a node that is cut off just after its restart asks for a recheck of what it has stored since', (t) => {
-  const { cluster, far, channel, send, workOff } = withSides();
+test('a group gets the jobs of a node that is cut off just after its restart', (t) => {
+  const { cluster, far, send, workOff } = withSides();
   cluster.kill(far[0]!);
   cluster.run(10_000);
   workOff();
@@ -230,19 +186,16 @@ test('a node that is cut off just after its restart asks for a recheck of what i
   cluster.run(1_000);
   cluster.isolate(owner, ...far.slice(1));
   t.true(send('far', owner).ok);
-  const { lastStamp } = owner.core.channels.store.channel(channel)!;
   cluster.run(4_000);
   t.deepEqual(workOff(), []);
 
   cluster.rejoin();
-  t.true(recheckOf(cluster, channel) <= lastStamp);
   t.deepEqual(workOff(), ['far']);
 });
 
-test('nodes that were down ask for a recheck of their waiting jobs, although new nodes have become holders', (t) => {
+test('a group gets the waiting jobs of nodes that were down, although new nodes have become holders', (t) => {
   const { cluster, near, far, channel, send, workOff } = withSides();
   send('waiting', near);
-  const { lastStamp } = far[0]!.core.channels.store.channel(channel)!;
   cluster.run(2_000);
   cluster.read('job:*', 'now', near);
   for (const node of far) cluster.kill(node);
@@ -253,8 +206,7 @@ test('nodes that were down ask for a recheck of their waiting jobs, although new
 
   restartAll(cluster, far);
   t.true(holdersOf(cluster, channel).some(({ index }) => index >= 5));
-  t.true(recheckOf(cluster, channel) <= lastStamp);
-  t.true(workOff().includes('waiting'));
+  t.deepEqual(workOff(), ['waiting']);
 });
 
 test('a crash after a partition repeats no job from before it', (t) => {
@@ -286,9 +238,7 @@ test('a group gets the waiting jobs of nodes that were down, and repeats none th
   t.deepEqual(workOff(), ['meanwhile']);
 
   restartAll(cluster, far);
-  const jobs = workOff();
-  t.true(jobs.includes('waiting'));
-  t.false(jobs.includes('meanwhile'));
+  t.deepEqual(workOff(), ['waiting']);
 });
 
 test('nodes that return repeat no job if each of their slots had another holder', (t) => {
@@ -362,7 +312,7 @@ test('the jobs that follow the restart of nodes are not repeated', (t) => {
   t.deepEqual(done, CHANNELS);
 });
 
-test('more jobs than a ledger holds come once and in order, although the group changes its owner', (t) => {
+test('thousands of jobs from the far side come once and in order, although their owner is killed', (t) => {
   const { cluster, near, far, channel, workOff } = withSides({
     history: { messages: 100, bytes: 1_000_000, ageMs: 3_600_000 },
   });
@@ -382,16 +332,16 @@ test('more jobs than a ledger holds come once and in order, although the group c
     got.push(...shown(batch.items.filter(({ gap }) => gap === undefined)));
     cluster.ack(batch, {}, near);
   }
-  cluster.kill(near);
+  cluster.kill(cluster.ownerOf(channel));
   cluster.run(10_000);
-  t.deepEqual([...got, ...workOffAt(cluster, far[0]!)], jobs);
+  t.deepEqual([...got, ...workOffAt(cluster, near)], jobs);
 });
 
 test('the jobs of a side without workers run once, although they come as late entries too', (t) => {
   for (const waitMs of [0, 2_000]) {
     const cluster = new PatternCluster(5);
     cluster.putGroup('job:*', LEASE_MS);
-    const near = cluster.ownerOf(GROUP_CHANNEL);
+    const near = cluster.live[0]!;
     const far = cluster.live.filter((node) => node !== near).slice(0, 2);
     const jobs = Array.from({ length: 6_000 }, (_, i) => i);
     cluster.isolate(...far);
@@ -410,12 +360,11 @@ test('the jobs of a side without workers run once, although they come as late en
     cluster.run(3_000);
     done.push(...workOffAt(cluster, near));
     t.is(new Set(done).size, jobs.length);
-    // a worker may have a job at its later place in the moment in which the recheck finds it
-    t.true(done.length <= jobs.length + 100, `${done.length} runs`);
+    t.is(done.length, jobs.length);
   }
 });
 
-test('a group that is created again while its holders are down keeps its waiting jobs', (t) => {
+test('a group goes on while half of the nodes are down, and then gets their jobs', (t) => {
   const cluster = new PatternCluster(6, {}, { hasDisks: true });
   const channels = CHANNELS.slice(0, 40);
   cluster.putGroup('job:*', LEASE_MS);
@@ -423,20 +372,14 @@ test('a group that is created again while its holders are down keeps its waiting
   workOffAt(cluster, cluster.live[0]!);
   for (const channel of channels) cluster.send(channel, { channel });
   cluster.run(2_000);
-  const far = holdersOf(cluster, GROUP_CHANNEL);
+  const far = holdersOf(cluster, CHANNELS[0]!);
   for (const node of far) cluster.kill(node);
   cluster.run(10_000);
-  t.throws(() => cluster.next(), { code: 'not-found' });
-  cluster.putGroup('job:*', LEASE_MS);
   const done = workOffAt(cluster, cluster.live[0]!);
-  t.false(done.includes('finished'));
 
   restartAll(cluster, far);
   done.push(...workOffAt(cluster, cluster.live[0]!));
-  t.deepEqual(
-    channels.filter((channel) => !done.includes(channel)),
-    [],
-  );
+  t.deepEqual(done.sort(), channels.sort());
 });
 
 test('a node that crashes twice repeats no job because of a gap from before its absence', (t) => {
@@ -480,39 +423,36 @@ test('a group gets the jobs of nodes that are killed in the moment of their retu
   }
 });
 
-/** Runs `during` while no request for a recheck can be stored. */
-function refuseRechecks(during: () => void): void {
-  const { publish } = PublishRouter.prototype;
-  PublishRouter.prototype.publish = function (request, now) {
-    if (request.key?.startsWith(RECHECK_PREFIX)) request.done({ ok: false, ...plainError('overloaded').toBody() });
-    else publish.call(this, request, now);
-  };
-  try {
-    during();
-  } finally {
-    PublishRouter.prototype.publish = publish;
-  }
-}
+test('the first attempt of a publish does not run after its retry is done and trimmed', (t) => {
+  const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 } });
+  cluster.putGroup('job:*', LEASE_MS);
+  const owner = cluster.ownerOf('job:a');
+  const other = cluster.live.find((node) => node !== owner)!;
+  cluster.isolate(owner);
+  for (const job of ['retried', 'given up']) cluster.publish(owner, 'job:a', job, job);
+  cluster.run(8_000);
+  for (const job of ['retried', 'later', 'last']) cluster.send(job, { channel: 'job:a', explicitId: job }, other);
+  t.deepEqual(workOffAt(cluster, other), ['retried', 'later', 'last']);
+  cluster.rejoin();
+  t.deepEqual(workOffAt(cluster, other), ['given up']);
+});
 
-for (const isKilled of [false, true])
-  test(`a group gets the far side's jobs if the recheck is refused for minutes${isKilled ? ', and that side is then killed' : ''}`, (t) => {
-    const { cluster, far, send, workOff } = withSides();
-    cluster.isolate(...far);
-    cluster.run(10_000);
-    t.true(send('far', far[0]!).ok);
-    t.deepEqual(workOff(), []);
-
-    refuseRechecks(() => {
-      cluster.rejoin();
-      cluster.run(120_000);
-      t.deepEqual(workOff(), []);
-    });
-    if (isKilled) {
-      for (const node of far) cluster.kill(node);
-      restartAll(cluster, far);
-    } else cluster.run(2_000);
-    t.true(workOff().includes('far'));
-  });
+test('a lease that the far side has let expire does not undo the next one on the near side', (t) => {
+  const cluster = new PatternCluster(4, { copies: 4 });
+  const [near, , ...far] = cluster.live as [TestNode, TestNode, TestNode, TestNode];
+  const take = (node: TestNode, limit: number, leaseMs: number) =>
+    cluster.call<WorkBatch>((core, answer, now) => core.nextBatch('work', limit, 0, answer, now, { leaseMs }), node);
+  cluster.putGroup('job:*');
+  for (const channel of ['job:a', 'job:b']) cluster.send(channel, { channel });
+  take(near, 2, LEASE_MS);
+  cluster.isolate(...far);
+  cluster.run(10_000);
+  const batch = take(near, 2, 60_000);
+  t.deepEqual(shown(take(far[0], 1, LEASE_MS).items), ['job:a']);
+  cluster.rejoin();
+  cluster.ack(batch);
+  t.false(workOffAt(cluster, near).includes('job:b'));
+});
 
 test('a job that is deleted after the partition is not handed out', (t) => {
   const { cluster, far, channel, workOff } = withSides();
@@ -542,43 +482,6 @@ test('a group that was created again during a partition gets no older jobs', (t)
   t.deepEqual(workOff(), ['far']);
 });
 
-test('an expired note of an absence that comes back causes no second recheck', (t) => {
-  const { cluster, far, send, workOff } = withSides();
-  cluster.isolate(...far);
-  cluster.run(10_000);
-  workOff();
-  cluster.rejoin();
-  workOff();
-  const records = cluster.live.map(({ core }) => core.channels.store.faults);
-  const notes = (['passed', 'missed'] as const).flatMap((kind) => [...records[0]!.ofKind(kind)]);
-  for (const record of records) record.trimBefore(Number.MAX_SAFE_INTEGER, () => undefined);
-  cluster.run(3_000);
-  send('once', far[0]!);
-  t.deepEqual(workOff(), ['once']);
-
-  for (const record of records) for (const { stamp, ...note } of notes) record.raise(note, stamp);
-  cluster.run(12_000);
-  t.deepEqual(workOff(), []);
-});
-
-test('the request for a recheck goes after an hour, or with its group', (t) => {
-  for (const isDeleted of [false, true]) {
-    const { cluster, near, far, send, workOff } = withSides();
-    cluster.isolate(...far);
-    cluster.run(10_000);
-    send('far', far[0]!);
-    workOff();
-    cluster.rejoin();
-    workOff();
-    t.is(keysOfGroup(cluster), 3);
-
-    if (isDeleted) cluster.call((core, answer, now) => core.deleteGroup('work', answer, now), near);
-    cluster.run(isDeleted ? 2_000 : 3_600_000);
-    if (!isDeleted) t.deepEqual(workOff(), []);
-    t.is(keysOfGroup(cluster), isDeleted ? 0 : 2);
-  }
-});
-
 /** Cuts off or kills random nodes while jobs are published and worked off everywhere. Returns the jobs that never came. */
 function lostInPartition(seed: number): string[] {
   const random = new SeededRandom(seed);
@@ -598,7 +501,6 @@ function lostInPartition(seed: number): string[] {
       const number = random.below(100);
       const [job, channel] = [`${number}`, CHANNELS[number % 30]!];
       if (cluster.send(job, { channel, explicitId: job }, node).ok) lost.add(job);
-      // a burst exceeds the notes for late entries, so some later places exist only in one node's memory
       const burst = Array.from({ length: random.chance(0.1) ? 150 : 0 }, (_, i) => `${job} at ${cluster.now}, ${i}`);
       for (const one of burst) if (cluster.send(one, { channel }, node).ok) lost.add(one);
       cluster.run(random.below(400));

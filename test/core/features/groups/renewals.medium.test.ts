@@ -1,7 +1,6 @@
 /** Leases that are renewed or settled in parts, calls that are repeated, and calls that cannot be served. */
 import test from 'ava';
-import { itemsForWorker, type WorkBatch, type WorkerTerms } from '../../../../lib/core/features/groups/calls.js';
-import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
+import type { WorkBatch, WorkerTerms } from '../../../../lib/core/features/groups/fetch.js';
 import type { TestNode } from '../../cluster.js';
 import { matching, PatternCluster, shown } from '../patterns/cluster.js';
 
@@ -16,7 +15,7 @@ class WorkCluster extends PatternCluster {
   }
 
   get owner(): TestNode {
-    return this.ownerOf(`${GROUP_PREFIX}work`);
+    return this.ownerOf('order:a');
   }
 
   get others(): TestNode[] {
@@ -30,18 +29,18 @@ class WorkCluster extends PatternCluster {
     );
   }
 
-  renew({ receipt }: WorkBatch, keep: number[], done: number[] = []): number {
-    return this.call((core, answer, now) => core.renewLease('work', { receipt, keep, done }, answer, now));
+  renew({ receipt }: WorkBatch, done?: number[]): number {
+    return this.call((core, answer, now) => core.renewLease('work', { receipt, done }, answer, now));
   }
 }
 
 test('a lease lasts while it is renewed, and ends soon after, although other workers keep starting', (t) => {
   const cluster = new WorkCluster('a1');
   const batch = cluster.take();
-  for (let i = 0; i < 20; i++) t.deepEqual([cluster.renew(batch, [0]), cluster.next(100, 5_000).items], [LEASE_MS, []]);
+  for (let i = 0; i < 20; i++) t.deepEqual([cluster.renew(batch), cluster.next(100, 5_000).items], [LEASE_MS, []]);
   cluster.putGroup('order:*');
   t.deepEqual(cluster.next(100, 4_000).attempts, [2]);
-  t.throws(() => cluster.renew(batch, [0]), { code: 'lease-lost' });
+  t.throws(() => cluster.renew(batch), { code: 'lease-lost' });
 });
 
 for (const renewals of [0, 1, 2, 3, 7]) {
@@ -50,10 +49,10 @@ for (const renewals of [0, 1, 2, 3, 7]) {
     const batch = cluster.take();
     for (let i = 0; i < renewals; i++) {
       cluster.run(6_000);
-      cluster.renew(batch, [0]);
+      cluster.renew(batch);
     }
     cluster.kill(cluster.owner);
-    cluster.run(LEASE_MS + 1_000);
+    cluster.runUntil(() => cluster.agreed(2), 10_000);
     t.deepEqual(cluster.next(100, LEASE_MS - 1_000).items, []);
     t.deepEqual(shown(cluster.next(100, 2_000).items), ['a1']);
   });
@@ -62,7 +61,7 @@ for (const renewals of [0, 1, 2, 3, 7]) {
 test('a channel is free once its messages are done, and the indexes of the rest hold at a new owner', (t) => {
   const cluster = new WorkCluster('a1', 'b1', 'c1', 'd1');
   const batch = cluster.take();
-  for (const _ of ['first', 'repeated']) cluster.renew(batch, [1, 2, 3], [0]);
+  for (const _ of ['first', 'repeated']) cluster.renew(batch, [0]);
   for (const text of ['a2', 'b2']) cluster.send(text, { channel: `order:${text[0]}` });
   t.deepEqual(shown(cluster.next(100, 1_000).items), ['a2']);
   cluster.kill(cluster.owner);
@@ -73,19 +72,20 @@ test('a channel is free once its messages are done, and the indexes of the rest 
 test('a message that is done stays leased while an earlier one of its channel does', (t) => {
   const cluster = new WorkCluster('a1', 'a2');
   const batch = cluster.take();
-  cluster.renew(batch, [0], [1]);
+  cluster.renew(batch, [1]);
   cluster.ack(batch, { failed: [0] });
   t.deepEqual(cluster.next(100, 5_000).attempts, [2, 1]);
 });
 
 test('the same id gives the same batch at any node and any owner, but without a message that was deleted', (t) => {
   const cluster = new WorkCluster('a1', 'b1');
-  const { receipt } = cluster.take({ id: 'x' });
+  cluster.take({ id: 'x' });
   cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
   cluster.run(1_500);
-  t.deepEqual(shown(itemsForWorker(cluster.take({ id: 'x' }, cluster.live[1]))), ['b1']);
-  cluster.kill(cluster.owner);
-  t.like(cluster.take({ id: 'x' }), { receipt, attempts: [0, 1] });
+  const { items, receipt } = cluster.take({ id: 'x' }, cluster.live[1]);
+  t.deepEqual(shown(items), ['b1']);
+  cluster.kill(cluster.ownerOf('order:b'));
+  t.like(cluster.take({ id: 'x' }), { receipt, attempts: [1] });
 });
 
 test('the same id gives a new batch if all messages were deleted, and the old batch keeps its lease', (t) => {
@@ -121,6 +121,7 @@ test('a node that its worker has left does not give back the batch that the work
   cluster.run(200);
   leave!();
   cluster.send('a1', { channel: 'order:a' });
+  cluster.run(100);
   t.deepEqual([cluster.next(100, 3_000).items, got], [[], [['a1']]]);
 });
 
@@ -172,7 +173,7 @@ for (const poison of ['a1', 'b1', 'c1']) {
       }
     }
     t.deepEqual(
-      done,
+      done.sort(),
       messages.filter((text) => text !== poison),
     );
   });

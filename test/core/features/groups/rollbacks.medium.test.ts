@@ -1,8 +1,6 @@
 /** All nodes restart while a group has unfinished jobs. */
 import test from 'ava';
-import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
-import { OPEN_TASKS_MAX } from '../../../../lib/core/features/groups/ledger.js';
-import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/fetch.js';
 import { importOf } from '../../../sim/memory-journal.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
 
@@ -25,7 +23,7 @@ function loseWritesOf<T>(cluster: PatternCluster, cause: Cause, action: () => T)
   return result;
 }
 
-/** The cluster loses an acknowledgement, so the ledger has a lease that no worker holds. */
+/** The cluster loses an acknowledgement, so it has a lease that no worker holds. */
 function withRevivedLease(cause: Cause) {
   const cluster = new PatternCluster(3, {}, { hasDisks: true });
   cluster.putGroup('order:*');
@@ -53,10 +51,8 @@ function afterRollback(cause: Cause) {
   cluster.send('b1', { channel: 'order:b' });
   cluster.next(1);
   const { receipt } = loseWritesOf(cluster, cause, () => cluster.next(1));
-  const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
-  const renew = () =>
-    cluster.call((core, answer, now) => core.renewLease('work', { receipt, keep: [0] }, answer, now), owner);
-  return { cluster, owner, receipt, renew };
+  const owner = cluster.ownerOf('order:b');
+  return { cluster, owner, receipt };
 }
 
 for (const cause of ['a restore', 'a power failure'] as const) {
@@ -71,42 +67,19 @@ for (const cause of ['a restore', 'a power failure'] as const) {
     const { cluster, receipt, getsJobWithin } = withRevivedLease(cause);
     for (let i = 0; i < 2; i++) {
       cluster.run(3_000);
-      cluster.call((core, answer, now) => core.renewLease('work', { receipt, keep: [0] }, answer, now));
+      cluster.call((core, answer, now) => core.renewLease('work', { receipt }, answer, now));
     }
-    cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+    cluster.kill(cluster.ownerOf('order:a'));
     t.false(getsJobWithin(LEASE_MS - 100));
     t.true(getsJobWithin(LEASE_MS));
   });
 
-  test(`after ${cause}, a worker learns that its lease is lost although the group cannot read yet`, (t) => {
+  test(`after ${cause}, a worker learns that its lease is lost although another node stalls`, (t) => {
     const { cluster, owner, receipt } = afterRollback(cause);
     const answers: unknown[] = [];
-    owner.core.renewLease(
-      'work',
-      { receipt, keep: [0] },
-      (result) => answers.push(result.ok || result.error.code),
-      cluster.now,
-    );
+    owner.core.renewLease('work', { receipt }, (result) => answers.push(result.ok || result.error.code), cluster.now);
     cluster.stall([cluster.live.find((node) => node !== owner)!], 1_200);
     t.deepEqual(answers, ['lease-lost']);
-  });
-
-  test(`after ${cause}, a worker has time to retry its renewal before another worker gets its channel`, (t) => {
-    const { cluster, owner, renew } = afterRollback(cause);
-    const channels: string[] = [];
-    owner.core.nextBatch(
-      'work',
-      100,
-      0,
-      (batch) => {
-        if (batch.ok) channels.push(...batch.value.items.map(({ channel }) => channel));
-      },
-      cluster.now,
-    );
-    cluster.run(1_200);
-    t.throws(renew, { code: 'lease-lost' });
-    t.is(channels.length, 0);
-    cluster.runUntil(() => channels.includes('order:b'), 1_000);
   });
 }
 
@@ -127,19 +100,19 @@ function pastRestart(jobs: number) {
   return cluster;
 }
 
-test("a group's next owner does not blame an earlier restart for a deleted job", (t) => {
+test("a job's next owner does not blame an earlier restart for a deleted job", (t) => {
   const cluster = pastRestart(2);
-  const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
+  const owner = cluster.ownerOf('order:a');
   cluster.send('m0', { channel: 'order:a', kind: 'deletion' });
   cluster.kill(owner);
   t.deepEqual(shown(cluster.next().items), [1]);
 });
 
-test('a channel that the next owner defers gets no gap for an earlier restart', (t) => {
+test('a deep channel gets no gap for an earlier restart', (t) => {
   const cluster = pastRestart(250);
-  for (let n = 0; n < OPEN_TASKS_MAX; n++) cluster.publish(cluster.live[0]!, 'order:a', 250 + n);
+  for (let n = 0; n < 4_000; n++) cluster.publish(cluster.live[0]!, 'order:a', 250 + n);
   cluster.run(1_000);
-  cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+  cluster.kill(cluster.ownerOf('order:a'));
   const got: unknown[] = [];
   for (let i = 0; i < 6; i++) {
     const batch = cluster.next(50);

@@ -1,8 +1,6 @@
 /** A true single node cannot tell that it is not a restarted first node (first-node.medium.test.ts). Its groups must not suffer. */
 import test from 'ava';
-import { LONE_WITH_DISK_MS } from '../../../../lib/core/log/storage/lone-period.js';
-import { GROUP_PREFIX } from '../../../../lib/wire/client/groups.js';
-import { importOf } from '../../../sim/memory-journal.js';
+import { importOf, MemoryJournal } from '../../../sim/memory-journal.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
 
 const ANY_GAP = 'gap in ';
@@ -30,15 +28,14 @@ function single({ hasDisks = false } = {}) {
 
 const namesIn = (cluster: PatternCluster) => cluster.call((core, answer, now) => core.groupNames(answer, now));
 
-test('the group is stored under the usual two keys, and is listed and counted', (t) => {
-  const { cluster, node } = single();
-  t.deepEqual(Object.keys(cluster.state(node, `${GROUP_PREFIX}work`)).sort(), ['ledger', 'settings']);
+test('the group is listed and counted', (t) => {
+  const { cluster } = single();
   t.deepEqual(namesIn(cluster), ['work']);
   t.like(cluster.status(), { lag: 2, leased: 1 });
 });
 
 for (const how of ['stop', 'crash'])
-  for (const afterMs of [1_000, LONE_WITH_DISK_MS + 1_000])
+  for (const afterMs of [1_000, 61_000])
     test(`the group continues from disk after a ${how} at ${afterMs} ms`, (t) => {
       const { cluster, node, work, running } = single({ hasDisks: true });
       cluster.run(afterMs);
@@ -57,7 +54,8 @@ test('the group continues from a backup', (t) => {
   const { cluster, node, work } = single({ hasDisks: true });
   const backup = importOf(cluster.backupOf(node));
   cluster.kill(node);
-  cluster.restart(node, backup);
+  const journal = new MemoryJournal(backup);
+  cluster.start({ channels: cluster.channels, slots: 16, journal, records: journal.records() });
   t.deepEqual(work().sort(), [ANY_GAP, 'waiting']);
 });
 
@@ -89,10 +87,10 @@ test("an earlier cluster's backup does not set back the group of a node with a d
   cluster.putGroup('order:*');
   send('later');
   t.deepEqual(work(), ['later']);
-  cluster.run(LONE_WITH_DISK_MS + 1_000);
+  cluster.run(61_000);
   cluster.kill(fresh);
   cluster.restart(fresh, [...cluster.filesOf(fresh), ...importOf(backup)]);
-  t.deepEqual(work(), [ANY_GAP]);
+  t.deepEqual(work(), []);
 });
 
 test('a group that is deleted and created again gets only new jobs', (t) => {

@@ -96,7 +96,7 @@ test('patterns and groups go round a broken link, also if the first node that th
   for (const helper of [0, 1]) {
     const cluster = new PatternCluster(4);
     cluster.putGroup('order:*');
-    const owner = cluster.ownerOf('#source:group:work');
+    const owner = cluster.ownerOf(CHANNELS[0]!);
     const [far, ...others] = cluster.live.filter((node) => node !== owner);
     const reader = follow(cluster, far!);
     cluster.cut(far!, owner);
@@ -104,9 +104,13 @@ test('patterns and groups go round a broken link, also if the first node that th
     for (const channel of CHANNELS) cluster.send(channel, { channel }, others[helper]);
     cluster.runUntil(() => reader.got.length === CHANNELS.length, 10_000);
     t.deepEqual([reader.got, reader.errors], [CHANNELS, []]);
-    const batch = cluster.next(100, 10_000, far);
-    t.deepEqual(shown(batch.items), CHANNELS);
-    cluster.ack(batch, {}, far);
+    const jobs: unknown[] = [];
+    for (let batches = 0; jobs.length < CHANNELS.length && batches < 4; batches++) {
+      const batch = cluster.next(100, 10_000, far);
+      jobs.push(...shown(batch.items));
+      cluster.ack(batch, {}, far);
+    }
+    t.deepEqual(jobs.sort(), CHANNELS.toSorted());
     t.is(cluster.status().lag, 0);
   }
 });

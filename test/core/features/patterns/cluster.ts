@@ -3,7 +3,7 @@
 import { HalodError } from '../../../../lib/base/errors.js';
 import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../../lib/core/core.js';
-import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/fetch.js';
 import { entryOf } from '../../../../lib/core/features/patterns/items.js';
 import type { PatternPage } from '../../../../lib/core/features/patterns/reads.js';
 import type { ChannelsOptions } from '../../../../lib/core/log/options.js';

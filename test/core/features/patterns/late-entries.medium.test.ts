@@ -204,24 +204,24 @@ test("a reader that comes after a split gets the channel's order, even if it cha
   }
 });
 
-test('so does a group, also if it moves while messages are open', (t) => {
+test('so does a group, also if an owner is killed while messages are open', (t) => {
   const { cluster, sent } = afterSplit(6);
   const first = cluster.next(4);
   t.deepEqual(shown(first.items), sent.slice(0, 4));
   cluster.ack(first, { done: [0, 1] });
-  cluster.kill(cluster.ownerOf('#source:group:work'));
+  cluster.kill(cluster.ownerOf(first.items[2]!.channel));
   cluster.run(5_000);
   t.deepEqual(shown(cluster.next().items), sent.slice(2));
 });
 
 /**
  * A cut-off owner stores more entries than notes can place, and a reader passes their stamps. `heir` serves the channel
- * meanwhile, and owns the group. Afterwards, only it knows the later places of some entries.
+ * meanwhile. Afterwards, only it knows the later places of some entries.
  */
 function passManyLateEntries(groupPattern: string) {
   const cluster = new PatternCluster(4);
   cluster.putGroup(groupPattern);
-  const heir = cluster.ownerOf('#source:group:work');
+  const heir = cluster.live[0]!;
   const isNextOwnerOf = (name: string) => heir.core.placement.table.holdersOf(slotOf(name, 16))[1] === heir.core.id;
   const channel = Array.from({ length: 50 }, (_, i) => `order:${i}`).find(isNextOwnerOf)!;
   const owner = cluster.ownerOf(channel);
@@ -342,7 +342,7 @@ test('a returning owner gives no gap for an expired job that it has delivered', 
   t.deepEqual(shown(cluster.next().items), ['new']);
 });
 
-test('a finished job does not return with its first attempt after its channel was forgotten', (t) => {
+test('a first attempt whose channel was forgotten is a gap for readers, and a job for a group', (t) => {
   const history = { messages: 100, bytes: 100_000, ageMs: 2_000 };
   const cluster = new PatternCluster(3, { history, idTtlMs: 2_000, publisherTtlMs: 2_000, emptyChannelTtlMs: 60_000 });
   const owner = cluster.ownerOf('order:1');
@@ -361,5 +361,6 @@ test('a finished job does not return with its first attempt after its channel wa
   const { position } = cluster.read('order:*', 'now', other);
   cluster.rejoin();
   t.deepEqual([...new Set(shown(cluster.readAll('order:*', position).items))], ['gap in order:1']);
-  t.false(shown(cluster.next().items).includes('job'));
+  // nothing shows that it was repeated, and it may as well have been acknowledged
+  t.deepEqual(shown(cluster.next().items).sort(), ['job', 'next']);
 });

@@ -431,9 +431,10 @@ test('after a restore on every node, new messages follow the restored ones altho
   for (const { core } of cluster.live) t.true(core.channels.store.channel(ORDER.channel)!.lastStamp > restoredUpTo);
 });
 
-test('readers and groups get the messages of a merged backup, or else a gap', (t) => {
+test('readers get the messages of a merged backup or else a gap, and its group gets its waiting jobs', (t) => {
   const lost = new PatternCluster(1);
   const channels = Array.from({ length: 24 }, (_, i) => `order:${i}`).sort();
+  lost.putGroup('order:*');
   for (const channel of channels) lost.send(channel, { channel });
   const [backup] = importOf(lost.backupOf(lost.nodes[0]!));
   for (const [nodes, stopped, copies, expected] of [
@@ -458,10 +459,12 @@ test('readers and groups get the messages of a merged backup, or else a gap', (t
     for (const node of down) cluster.restart(node);
     cluster.rejoin();
     const title = `${stopped} of ${nodes} nodes stopped, ${copies} copies`;
-    for (const { items } of [cluster.readAll('order:*', position), cluster.next()]) {
-      if (expected === 'gap') t.true(shown(items).includes(GAP_OF_ALL), title);
-      else t.deepEqual(shown(items).sort(), channels, title);
-    }
+    const { items } = cluster.readAll('order:*', position);
+    if (expected === 'gap') t.true(shown(items).includes(GAP_OF_ALL), title);
+    else t.deepEqual(shown(items).sort(), channels, title);
+    // with one copy, the node that has the backup does not own all of its slots
+    const jobs = shown(cluster.next().items).filter((job) => job !== GAP_OF_ALL);
+    if (copies > 1) t.deepEqual(jobs.sort(), channels, title);
   }
 });
 

@@ -25,8 +25,6 @@ const NAMES: { [K in NoteKind]: Record<string, Omit<FaultNote<K>, 'kind'>> } = {
   apart: { 'apart n1': { node } },
   read: { read: {} },
   back: { 'back n1': { node } },
-  returned: { 'returned n1': { node } },
-  requested: { 'requested n1': { node } },
   placed: { 'placed 3 99 0 50': { slot: 3, channelHash: 99, ownStamp: 0, laterStamp: 50 } },
   late: { 'late n1 7': { node, generation: 7 } },
   closed: { 'closed n1': { node } },

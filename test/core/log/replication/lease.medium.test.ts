@@ -1,7 +1,5 @@
 /** An owner that may have been replaced neither reads nor writes. Setting `alive` to false and back stalls a node. */
 import test from 'ava';
-import { PeerNetwork } from '../../../../lib/core/cluster/peer-network.js';
-import { GROUP_PREFIX } from '../../../../lib/wire/client/groups.js';
 import type { TestNode } from '../../cluster.js';
 import { codeOf, KeyedCluster } from '../keyed-cluster.js';
 
@@ -85,21 +83,6 @@ test('after a stall, a node refuses queued revocations and group changes', (t) =
   }, cluster.now);
   cluster.run(500);
   t.deepEqual(names, { ok: true, value: ['stays'] });
-});
-
-test('a change of a group that may have waited in a link counts only if its caller sends it again', (t) => {
-  const { cluster } = withOwner();
-  const caller = cluster.live.find((node) => node !== cluster.ownerOf(`${GROUP_PREFIX}work`))!;
-  const settings = { choice: { names: ['room'], isLiteral: true }, leaseMs: 0 };
-  const outcomes: boolean[] = [];
-  const { mayHaveOldFrames } = PeerNetwork.prototype;
-  PeerNetwork.prototype.mayHaveOldFrames = (peer) => peer === caller.core.id;
-  caller.core.putGroup('work', settings, ({ ok }) => outcomes.push(ok), cluster.now);
-  cluster.run(1_000);
-  PeerNetwork.prototype.mayHaveOldFrames = mayHaveOldFrames;
-  t.deepEqual(outcomes, []);
-  cluster.run(1_000);
-  t.deepEqual(outcomes, [true]);
 });
 
 test('after a stall, a node refuses writes until it is idle, for at most ten seconds', (t) => {

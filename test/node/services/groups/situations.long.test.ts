@@ -10,6 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { Node } from '../../../../lib/node/node.js';
+import { FIRST_TRY_HEADER } from '../../../../lib/wire/client/groups.js';
 import { emptyFolder } from '../../../compat/stored.js';
 import { testWithPython } from '../../../needs.js';
 import { call, startNode, until } from '../../running.js';
@@ -45,8 +46,9 @@ async function entranceTo(t: ExecutionContext, node: Node) {
     const code = url.endsWith('/next') && entrance.proxyErrors.shift();
     if (code) return response.writeHead(code, headers).end(JSON.stringify({ error: { code, message: 'no backend' } }));
     if (method === 'PUT') await pause(entrance.putDelayMs);
+    const firstTry = FIRST_TRY_HEADER in request.headers ? { [FIRST_TRY_HEADER]: '1' } : {};
     const reply = await text(request)
-      .then((body) => call(node, url, { method, headers, body }))
+      .then((body) => call(node, url, { method, headers: { ...headers, ...firstTry }, body }))
       .catch(() => null);
     if (reply === null || (entrance.losesBatches && reply.body.messages?.length > 0)) return response.destroy();
     if (url.endsWith('/renew')) entrance.renewals++;
@@ -243,6 +245,20 @@ for (const [language, kind, testOfKind] of [
       await hears(said, 'gap', 'a2#1');
       t.is(said.lastIndexOf('a1#1'), 0);
       t.like((await call(node, PATH)).body, { attempts: 7, backoff: 0.5 });
+    },
+  );
+
+  testOfKind(
+    `${language}: a job waits for the delay of its group, and is no lag meanwhile`,
+    async (t: ExecutionContext) => {
+      const { node, put, send, start, hears } = await stage(t, kind);
+      const info = async () => (await call(node, PATH)).body;
+      const said = start({ concurrency: 1, delay: 600 });
+      for (let i = 0; i < 600 && (await info()).delay !== 600; i++) await pause(50);
+      await send('a1');
+      t.like(await info(), { delay: 600, lag: 0, leased: 0 });
+      await put({ ...JOBS, delay: 0.2 });
+      await hears(said, 'a1#1');
     },
   );
 }

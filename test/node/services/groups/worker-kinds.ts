@@ -25,6 +25,7 @@ export interface KindOptions {
   readonly timeout?: number;
   readonly attempts?: number;
   readonly backoff?: number;
+  readonly delay?: number;
 }
 
 export type WorkerKind = (t: ExecutionContext, urls: string[], options: KindOptions) => unknown[];

@@ -53,6 +53,8 @@ export interface KeyStorePorts {
   /** Each user is charged here with the memory of keys that evicting the user's messages would free. */
   readonly userBytes: Pick<UserBytes, 'add'>;
   /** This node no longer remembers that a key of the channel was removed. */
+  /** Whether the jobs that must not be dropped need the memory that keys have not taken yet. */
+  isNeededForWork(): boolean;
   onPurged(channel: string): void;
   channel(name: string): Channel | undefined;
 }
@@ -85,7 +87,7 @@ export class KeyStore {
     this.#options = options;
     this.#ports = ports;
     this.#tombstones = new Tombstones(options.historyBytesPerNode * TOMBSTONES_SHARE);
-    this.budget = new ValueBudget(options.historyBytesPerNode * VALUES_SHARE);
+    this.budget = new ValueBudget(options.historyBytesPerNode * VALUES_SHARE, ports.isNeededForWork);
   }
 
   /** Memory that is taken besides the entries in channels. */
@@ -106,7 +108,7 @@ export class KeyStore {
     return this.reservedBytes >= this.reservedBytesMax * WARNED_MEMORY_SHARE;
   }
 
-  /** The channels in which groups of workers are stored. */
+  /** The channels in which 1.0.0 has stored its groups of workers. */
   get ofGroups(): ReadonlySet<Keys> {
     return this.#ofGroups;
   }

@@ -23,8 +23,10 @@ export class ValueBudget {
   #excessBytes = 0;
   /** Users whose values take too much memory on another node (heavy-key-users.ts). */
   readonly #refused = new Set<string>();
+  readonly #isNeededForWork: () => boolean;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, isNeededForWork: () => boolean) {
+    this.#isNeededForWork = isNeededForWork;
     this.bytesMax = bytesMax;
     this.#shares = new FairShares(bytesMax);
   }
@@ -35,7 +37,12 @@ export class ValueBudget {
 
   /** Whether this node, as the owner, accepts a value of the user that takes this much more. */
   admits(user: string, growth: number): boolean {
-    return !this.isFullElsewhere && !this.#refused.has(user) && this.#hasRoom(user, growth);
+    return !this.isNeededForWork && !this.isFullElsewhere && !this.#refused.has(user) && this.#hasRoom(user, growth);
+  }
+
+  /** More keys could push out jobs that were acknowledged. */
+  get isNeededForWork(): boolean {
+    return this.#isNeededForWork();
   }
 
   get isFullElsewhere(): boolean {
@@ -56,7 +63,7 @@ export class ValueBudget {
       bytes -= excess;
       if (!this.#hasRoom(user, 1)) yield user;
     }
-    if (bytes > this.bytesMax * OVERFULL_FACTOR) yield '';
+    if (bytes > this.bytesMax * OVERFULL_FACTOR || this.isNeededForWork) yield '';
   }
 
   #hasRoom(user: string, growth: number): boolean {

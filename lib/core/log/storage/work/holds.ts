@@ -1,16 +1,16 @@
 /**
- * A *hold* tells all nodes from which stamp on a group of workers still needs the messages of its channels, so that
- * retention spares them (wire/peer/holds.ts). This class has the holds of all groups in the cluster, and finds those
- * that apply to a channel. They come from the groups' owners and from the journal, in any order. See
- * docs/design/waiting-work.md.
+ * A *hold* tells all nodes that a group of workers exists, so that retention spares its jobs (wire/peer/holds.ts). This
+ * class has the holds of all groups in the cluster, and finds those that apply to a channel. They come from peers and
+ * from the journal, in any order. See docs/design/waiting-work.md.
  */
 
+import { LIMITS } from '../../../../base/limits.js';
 import { DEAD_LETTER_PREFIX } from '../../../../wire/client/groups.js';
-import type { Slot } from '../../../../wire/ids.js';
 import type { Hold } from '../../../../wire/peer/holds.js';
-import type { ChannelChoice } from '../../../../wire/peer/patterns.js';
-import type { Channel } from '../channel.js';
-import { type ChannelGroups, GroupBacklog } from './backlog.js';
+import { type ChannelGroups, GroupBacklog, refusesWhenFull } from './backlog.js';
+import { groupOfRetryChannel, isRetryChannel } from './group-channels.js';
+import { haveSameStart } from './group-start.js';
+import { keyOfChoice, mergeHolds, oldestStampOf } from './hold-merge.js';
 
 /**
  * Finds the groups that read a channel. This needs pattern matching, so a higher layer implements it
@@ -23,22 +23,22 @@ export interface BacklogIndex {
 }
 
 export class Holds {
-  readonly #slotOf: (channel: string) => Slot;
-  /** By group. It includes recently deleted groups, so that their older holds do not come back. */
+  /** By group. It includes deleted groups, so that their older holds do not come back. */
   readonly #holds = new Map<string, Hold>();
   /** Keyed by group. Invariant: this map and `#index` both have one backlog for each hold in `#holds` that is not deleted. */
   readonly #backlogs = new Map<string, GroupBacklog>();
   #index: BacklogIndex | null = null;
   /** Channels with the same groups share one object. */
   readonly #shared = new Map<string, ChannelGroups>();
+  /** The backlogs whose queues have to be checked, including those of deleted groups. */
+  readonly #changed = new Set<GroupBacklog>();
+  readonly #onMerged: (hold: Hold) => void;
   #epoch = 0;
   #areIncomplete = false;
-  #onAdded: ((backlog: GroupBacklog) => void) | null = null;
-  #newlyHeldFrom = Number.POSITIVE_INFINITY;
   #hasReclaimed = false;
 
-  constructor(slotOf: (channel: string) => Slot) {
-    this.#slotOf = slotOf;
+  constructor(onMerged: (hold: Hold) => void = () => {}) {
+    this.#onMerged = onMerged;
   }
 
   /** Call it before the first hold arrives. */
@@ -46,26 +46,20 @@ export class Holds {
     this.#index = index;
   }
 
-  /** The listener gets each new backlog before retention applies its hold. */
-  setOnAdded(listener: (backlog: GroupBacklog) => void): void {
-    this.#onAdded = listener;
-  }
-
   get hasGroups(): boolean {
     return this.#backlogs.size > 0;
   }
 
-  /** While holds may be missing, any channel may belong to a group, so none is trimmed. */
+  /** Holds may be missing, so any channel may belong to a group. */
+  get areIncomplete(): boolean {
+    return this.#areIncomplete;
+  }
+
   setIncomplete(areIncomplete: boolean): void {
     this.#areIncomplete = areIncomplete;
   }
 
-  /** False if `untrimmedFrom` is infinite for every channel. */
-  get mayDelayTrimming(): boolean {
-    return this.hasGroups || this.#areIncomplete;
-  }
-
-  /** It rises when a group is added or deleted, or changes its mode. */
+  /** It rises when a group is added or deleted, or changes its beginning or its `whenFull`. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -78,64 +72,89 @@ export class Holds {
     return this.#backlogs.values();
   }
 
-  merge(other: Hold): void {
-    const known = this.#holds.get(other.group);
-    const newer = known === undefined || other.version > known.version ? other : known;
-    const lostUpTo = Math.max(other.lostUpTo, known?.lostUpTo ?? 0);
-    if (newer === known && lostUpTo === known.lostUpTo) return;
-    const hold = { ...newer, lostUpTo };
-    this.#holds.set(hold.group, hold);
-    const hasOtherChannels = known === undefined || !isSameChoice(known.choice, hold.choice);
-    if (hasOtherChannels || hold.mode === 'deleted') this.#deleteBacklog(hold.group);
-    const isNew = hasOtherChannels || hold.mode !== known.mode;
-    if (isNew) {
-      this.#epoch++;
-      this.#shared.clear();
-    }
-    if (hold.mode === 'deleted') return;
-    const backlog = this.#backlogs.get(hold.group) ?? this.#addBacklog(hold);
-    const heldFromBefore = isNew ? Number.POSITIVE_INFINITY : backlog.oldestStamp;
-    this.#hasReclaimed ||= backlog.reclaimsDelayed(hold) || (isNew && this.#areIncomplete);
-    backlog.setHold(hold);
-    if (backlog.oldestStamp < heldFromBefore) this.#newlyHeldFrom = Math.min(this.#newlyHeldFrom, backlog.oldestStamp);
+  backlogOf(group: string): GroupBacklog | undefined {
+    return this.#backlogs.get(group);
   }
 
-  #addBacklog(hold: Hold): GroupBacklog {
-    const backlog = new GroupBacklog(hold);
+  /** Returns the hold that applies now. */
+  merge(other: Hold): Hold {
+    const known = this.#holds.get(other.group);
+    const hold = known === undefined ? other : mergeHolds(known, other);
+    if (hold === known) return hold;
+    this.#holds.set(hold.group, hold);
+    this.#onMerged(hold);
+    const backlog = this.#backlogs.get(hold.group);
+    if (backlog !== undefined && isSameGroup(backlog.hold, hold)) this.#update(backlog, hold);
+    else this.#replace(backlog, hold);
+    return hold;
+  }
+
+  #update(backlog: GroupBacklog, hold: Hold): void {
+    const before = backlog.hold;
+    if (haveSameStart(before, hold) && refusesWhenFull(hold) === backlog.refuses) return backlog.setHold(hold);
+    this.#hasReclaimed ||= this.#areIncomplete || oldestStampOf(hold) < oldestStampOf(before);
+    backlog.setHold(hold, this.#nextEpoch());
+    this.#changed.add(backlog);
+  }
+
+  #replace(old: GroupBacklog | undefined, hold: Hold): void {
+    const epoch = this.#nextEpoch();
+    if (old !== undefined) {
+      this.#index?.delete(old);
+      this.#backlogs.delete(hold.group);
+      this.#changed.add(old);
+    }
+    if (hold.mode === 'deleted') return this.#forgetOldestDeletion();
+    const backlog = new GroupBacklog(hold, epoch);
     this.#backlogs.set(hold.group, backlog);
     this.#index?.add(backlog);
-    this.#onAdded?.(backlog);
+    this.#changed.add(backlog);
+    this.#hasReclaimed ||= this.#areIncomplete;
+  }
+
+  #nextEpoch(): number {
+    this.#shared.clear();
+    return ++this.#epoch;
+  }
+
+  /** The deletion of a migrated group stays, or its ledger would be migrated again. */
+  #forgetOldestDeletion(): void {
+    if (this.#holds.size - this.#backlogs.size <= LIMITS.groupsMax) return;
+    const deleted = [...this.#holds.values()].filter(({ mode, details }) => mode === 'deleted' && !details?.isMigrated);
+    if (deleted.length > LIMITS.groupsMax) this.#holds.delete(deleted.reduce(olderOf).group);
+  }
+
+  /** This node has appended one. */
+  countDeadLetter(backlog: GroupBacklog): void {
+    const { details } = backlog.hold;
+    if (details === undefined) return;
+    backlog.setHold({ ...backlog.hold, details: { ...details, deadLetters: details.deadLetters + 1 } });
+    this.#holds.set(backlog.group, backlog.hold);
+  }
+
+  get hasChanged(): boolean {
+    return this.#changed.size > 0;
+  }
+
+  /** Removes and returns a backlog whose queues have to be checked. */
+  takeChanged(): GroupBacklog | undefined {
+    const [backlog] = this.#changed;
+    if (backlog !== undefined) this.#changed.delete(backlog);
     return backlog;
   }
 
-  #deleteBacklog(group: string): void {
-    const backlog = this.#backlogs.get(group);
-    if (backlog !== undefined) this.#index?.delete(backlog);
-    this.#backlogs.delete(group);
-  }
-
-  forgetDeletedBefore(stamp: number): void {
-    for (const { group, mode, version } of this.#holds.values())
-      if (mode === 'deleted' && version < stamp) this.#holds.delete(group);
-  }
-
-  /** Entries from this stamp on may have come under a hold since the last call; infinity if none have. */
-  takeNewlyHeldFrom(): number {
-    const stamp = this.#newlyHeldFrom;
-    this.#newlyHeldFrom = Number.POSITIVE_INFINITY;
-    return stamp;
-  }
-
-  /** Whether a hold has come for entries that an earlier one had released, or that were stored without one, since the last call. */
+  /** Whether a hold has come for entries that were stored without one, since the last call. */
   takeHasReclaimed(): boolean {
     const hasReclaimed = this.#hasReclaimed;
     this.#hasReclaimed = false;
     return hasReclaimed;
   }
 
-  /** The backlogs of the groups that read the channel. */
-  find(channel: string): readonly GroupBacklog[] {
-    return this.#index?.find(channel) ?? [];
+  /** The backlogs of the groups that get the channel's messages as jobs. */
+  readersOf(channel: string): GroupBacklog[] {
+    if (!isRetryChannel(channel)) return this.#index?.find(channel) ?? [];
+    const backlog = this.#backlogs.get(groupOfRetryChannel(channel));
+    return backlog === undefined ? [] : [backlog];
   }
 
   /** The backlog of the group whose dead-letter channel this is. */
@@ -144,73 +163,20 @@ export class Holds {
     return this.#backlogs.get(channel.slice(DEAD_LETTER_PREFIX.length));
   }
 
-  /** Like `find`, but the channel caches the result. */
-  of(channel: Channel): readonly GroupBacklog[] {
-    if (channel.groups?.epoch !== this.#epoch) {
-      const backlogs = this.find(channel.name);
-      const key = backlogs.map(({ hold }) => hold.group).join();
-      channel.groups = this.#shared.get(key) ?? { epoch: this.#epoch, backlogs };
-      this.#shared.set(key, channel.groups);
-    }
-    return channel.groups.backlogs;
-  }
-
-  /** The channel's entries from this stamp on are kept for a group; infinity if none are. */
-  keptFrom(channel: Channel): number {
-    let from = Number.POSITIVE_INFINITY;
-    if (!this.hasGroups) return from;
-    for (const backlog of this.of(channel)) if (backlog.isKept) from = Math.min(from, neededFrom(backlog, channel));
-    return from;
-  }
-
-  /**
-   * The channel's limits do not apply from this stamp on. It is `keptFrom`, except around a node's failure and while
-   * holds may be missing.
-   */
-  untrimmedFrom(channel: Channel): number {
-    let from = this.#areIncomplete ? 0 : Number.POSITIVE_INFINITY;
-    for (const backlog of this.of(channel))
-      if (backlog.isKept) from = Math.min(from, backlog.untrimmedFrom(channel.slot.number));
-    return Math.max(from, channel.clearedStamp);
-  }
-
-  /** No entry with a lower stamp is kept for a group. */
-  get oldestStamp(): number {
-    let oldest = Number.POSITIVE_INFINITY;
-    for (const { isKept, oldestStamp } of this.backlogs) if (isKept) oldest = Math.min(oldest, oldestStamp);
-    return oldest;
-  }
-
-  /**
-   * The stamp after which no entry of the chosen channels was lost by forgetting its channel. It is infinite unless a
-   * group reads exactly this choice, or the choice is a single channel that a group reads.
-   */
-  completeAfter(choice: ChannelChoice): number {
-    let stamp = Number.POSITIVE_INFINITY;
-    const only = choice.isLiteral && choice.names.length === 1 ? choice.names[0]! : null;
-    const backlogs =
-      only === null ? [...this.backlogs].filter(({ hold }) => isSameChoice(hold.choice, choice)) : this.find(only);
-    for (const backlog of backlogs) {
-      const from = only === null ? backlog.hold.from : backlog.from(this.#slotOf(only));
-      if (backlog.isKept) stamp = Math.min(stamp, Math.max(from - 1, backlog.hold.lostUpTo));
-    }
-    return stamp;
-  }
-
-  /** The channel can no longer report its own gap, so groups that needed its entries must get one for all channels. */
-  onChannelForgotten(channel: Channel): void {
-    for (const backlog of this.of(channel))
-      if (channel.removedStamp >= backlog.from(channel.slot.number))
-        this.merge({ ...backlog.hold, lostUpTo: channel.removedStamp });
+  groupsOf(channel: string): ChannelGroups {
+    const backlogs = this.readersOf(channel).concat(this.ofDeadLetters(channel) ?? []);
+    const key = backlogs.length === 1 ? backlogs[0]!.group : backlogs.map(({ group }) => group).join();
+    const groups = this.#shared.get(key) ?? { epoch: this.#epoch, backlogs };
+    this.#shared.set(key, groups);
+    return groups;
   }
 }
 
-/** The group needs the channel's entries from this stamp on. */
-export function neededFrom(backlog: GroupBacklog, channel: Channel): number {
-  return Math.max(backlog.from(channel.slot.number), channel.clearedStamp);
+/** Whether the progress of the one applies to the other. */
+function isSameGroup(known: Hold, hold: Hold): boolean {
+  return hold.mode !== 'deleted' && keyOfChoice(known.choice) === keyOfChoice(hold.choice);
 }
 
-function isSameChoice(a: ChannelChoice, b: ChannelChoice): boolean {
-  const hasSameNames = a.names.length === b.names.length && a.names.every((name) => b.names.includes(name));
-  return hasSameNames && a.isLiteral === b.isLiteral;
+function olderOf(a: Hold, b: Hold): Hold {
+  return b.version < a.version ? b : a;
 }

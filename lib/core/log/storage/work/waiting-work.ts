@@ -1,28 +1,31 @@
 /**
- * Measures the memory that unacknowledged messages (*work*) take on this node, and decides how much each group may use.
- * There is no counter per group and channel, so acknowledgements show only after a recount. See
- * docs/design/waiting-work.md.
+ * Measures the memory that unacknowledged messages and dead letters (*work*) take on this node, and decides how much each
+ * group may use. See docs/design/waiting-work.md.
  */
 
 import { LIMITS } from '../../../../base/limits.js';
-import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { NodeId } from '../../../../wire/ids.js';
 import { CHANNEL_BYTES, type Channel } from '../channel.js';
-import type { Entries } from '../entries.js';
 import { PRODUCER_BYTES } from '../producers.js';
-import { ByteTally, type GroupBacklog } from './backlog.js';
-import { type Holds, neededFrom } from './holds.js';
+import type { GroupBacklog } from './backlog.js';
+import { isRetryChannel } from './group-channels.js';
+import type { Holds } from './holds.js';
+import { queuesOf } from './slot-work.js';
 
 /** On a full node, all work together may take this share of the memory that keys leave. The rest stays for other history. */
 const WORK_SHARE = 7 / 8;
 /** A group may take this share of what the other groups leave, so that the next one always finds room. Alone it gets 3/4 of the memory. */
 const GROUP_SHARE = 6 / 7;
+/**
+ * A full group must be able to turn jobs into dead letters, and dead letters into jobs, because only that lets it go on.
+ * Each such move briefly stores a message twice, so it may use this share of the memory that keys leave.
+ */
+const MOVE_SHARE = { toDeadLetters: WORK_SHARE, toJobs: 15 / 16 } as const;
 /** About what `ChannelStore.bytes` counts for the address and the ids of an entry. */
 const ENTRY_OVERHEAD_BYTES = 48;
 
 export interface WorkPorts {
   readonly holds: Holds;
-  readonly entries: Entries;
   readonly memoryBytes: number;
   /** The memory that eviction cannot free. */
   fixedBytes(): number;
@@ -37,11 +40,8 @@ export class WaitingWork {
    */
   readonly #channelBytes: number;
   /** The total work of all groups, and of all `refuse` groups. An entry counts once, however many groups need it. */
-  readonly #ofAll = new ByteTally();
-  readonly #ofRefusing = new ByteTally();
-  /** The channels that may have work, each with the `#recountNumber` at which it was last counted or added. */
-  readonly #channels = new Map<Channel, number>();
-  #recountNumber = 0;
+  #ofAll = 0;
+  #ofRefusing = 0;
   /** A `refuse` group is full once it uses this fraction of its share. */
   #fullFrom = 1;
   /** The `refuse` groups that are full on this node. Each change creates a new set, so that callers can compare by identity. */
@@ -52,107 +52,32 @@ export class WaitingWork {
   constructor(ports: WorkPorts) {
     this.#ports = ports;
     this.#holds = ports.holds;
-    this.#channelBytes = Math.max(CHANNEL_BYTES, ports.memoryBytes / LIMITS.channelsMax);
+    this.#channelBytes = Math.max(CHANNEL_BYTES, Math.ceil(ports.memoryBytes / LIMITS.channelsMax));
   }
 
-  get channelCount(): number {
-    return this.#channels.size;
-  }
-
-  /** Whether the next recount visits the channel. */
-  has(channel: Channel): boolean {
-    return this.#channels.size > 0 && this.#channels.has(channel);
-  }
-
-  // counting
-
-  onAdded(channel: Channel, stamp: number, length: number): void {
-    if (stamp < this.#holds.untrimmedFrom(channel)) return;
-    const isFirst = !this.#channels.has(channel);
-    if (isFirst) this.#channels.set(channel, this.#recountNumber);
-    this.#add(channel, stamp, length + ENTRY_OVERHEAD_BYTES + (isFirst ? this.#channelBytes : 0));
-    for (const backlog of this.#holds.of(channel))
-      if (this.#isFull(backlog) && !this.#full.has(backlog.hold.group)) this.#updateFull();
-  }
-
-  /** Call it before the channel's first entry is removed. */
-  onRemoving(channel: Channel, entry: EntryReader): void {
-    const { stamp, length } = entry;
-    const isMessage = !entry.isDeletion && !entry.isErased && !entry.isDuplicate;
-    if (isMessage && channel.slot.isServed && stamp >= channel.clearedStamp)
-      this.#holds.ofDeadLetters(channel.name)?.onDeadLetterDropped();
-    let isWork = false;
-    for (const backlog of this.#holds.of(channel)) {
-      if (stamp < neededFrom(backlog, channel)) continue;
-      isWork = true;
-      if (isMessage) backlog.onLost(channel.slot, stamp);
+  /** Call it when the channel's queues have changed, before the empty ones are removed. */
+  charge(channel: Channel): void {
+    this.#addCharges(channel, -1);
+    const overhead = this.#channelBytes + channel.producers.size * PRODUCER_BYTES;
+    for (const queue of queuesOf(channel)) {
+      queue.chargedBytes = queue.length === 0 ? 0 : overhead + queue.bytes + queue.length * ENTRY_OVERHEAD_BYTES;
+      queue.isChargedAsRefusing = queue.work.backlog.refuses;
     }
-    if (!isWork) return;
-    const isLast = channel.length === 1;
-    this.#add(channel, stamp, -(length + ENTRY_OVERHEAD_BYTES + (isLast ? this.#channelBytes : 0)));
-    if (isLast) this.#channels.delete(channel);
+    this.#addCharges(channel, 1);
+    for (const { work } of queuesOf(channel))
+      if (this.#isFull(work.backlog) && !this.#full.has(work.backlog.group)) this.updateFull();
   }
 
-  /** Adds to the tallies of all groups that keep the channel's entry with this stamp. */
-  #add(channel: Channel, stamp: number, bytes: number): void {
-    const isRecounted = this.#channels.get(channel) === this.#recountNumber;
-    let isKept = false;
-    let isRefused = false;
-    for (const backlog of this.#holds.of(channel)) {
-      if (!backlog.isKept || stamp < neededFrom(backlog, channel)) continue;
-      backlog.tally.add(bytes, isRecounted);
-      isKept = true;
-      isRefused ||= backlog.refuses;
-    }
-    if (isKept) this.#ofAll.add(bytes, isRecounted);
-    if (isRefused) this.#ofRefusing.add(bytes, isRecounted);
-  }
-
-  /** The channel may have work that was stored before its hold arrived. The next recount finds it. */
-  include(channel: Channel): void {
-    if (!this.#channels.has(channel) && this.#isSpared(channel)) this.#channels.set(channel, this.#recountNumber);
-  }
-
-  #isSpared(channel: Channel): boolean {
-    return channel.length > 0 && channel.lastStamp >= this.#holds.untrimmedFrom(channel);
-  }
-
-  /** Yields each channel that had work, so that the caller can trim it. Only one recount may run at a time. */
-  *recount(): Generator<Channel> {
-    const tallies = [this.#ofAll, this.#ofRefusing, ...[...this.#holds.backlogs].map(({ tally }) => tally)];
-    this.#recountNumber++;
-    for (const tally of tallies) tally.beginRecount();
-    for (const [channel, number] of this.#channels) {
-      // channels that were added meanwhile come last, and are counted already
-      if (number === this.#recountNumber) break;
-      yield channel;
-      if (this.#channels.get(channel) === number) this.#recountChannel(channel);
-    }
-    for (const tally of tallies) tally.endRecount();
-    this.#updateFull();
-  }
-
-  #recountChannel(channel: Channel): void {
+  #addCharges(channel: Channel, sign: 1 | -1): void {
     let ofAll = 0;
     let ofRefusing = 0;
-    for (const backlog of this.#holds.of(channel)) {
-      const bytes = backlog.isKept ? this.#bytesFrom(channel, neededFrom(backlog, channel)) : 0;
-      backlog.tally.addToRecount(bytes);
-      ofAll = Math.max(ofAll, bytes);
-      if (backlog.refuses) ofRefusing = Math.max(ofRefusing, bytes);
+    for (const { work, chargedBytes, isChargedAsRefusing } of queuesOf(channel)) {
+      work.backlog.addBytes(sign * chargedBytes);
+      ofAll = Math.max(ofAll, chargedBytes);
+      if (isChargedAsRefusing) ofRefusing = Math.max(ofRefusing, chargedBytes);
     }
-    this.#ofAll.addToRecount(ofAll);
-    this.#ofRefusing.addToRecount(ofRefusing);
-    if (this.#isSpared(channel)) this.#channels.set(channel, this.#recountNumber);
-    else this.#channels.delete(channel);
-  }
-
-  /** Estimates the memory of the channel's entries from this stamp on, by their average size. */
-  #bytesFrom(channel: Channel, stamp: number): number {
-    const { length, bytes, producers, lastStamp } = channel;
-    const count = stamp > lastStamp ? 0 : length - this.#ports.entries.indexOfStamp(channel, stamp);
-    if (count === 0) return 0;
-    return this.#channelBytes + count * (ENTRY_OVERHEAD_BYTES + (bytes + producers.size * PRODUCER_BYTES) / length);
+    this.#ofAll += sign * ofAll;
+    this.#ofRefusing += sign * ofRefusing;
   }
 
   // shares
@@ -163,27 +88,27 @@ export class WaitingWork {
 
   /** All work together takes more than its share. */
   get isExcessive(): boolean {
-    return this.#ofAll.bytes > Math.max(0, this.#bytesMax);
+    return this.#ofAll > Math.max(0, this.#bytesMax);
   }
 
   /** The work of `refuse` groups alone takes more than the share of all work. */
   get isRefusingExcessive(): boolean {
-    return this.#ofRefusing.bytes > Math.max(0, this.#bytesMax);
+    return this.#ofRefusing > Math.max(0, this.#bytesMax);
   }
 
   /**
    * The fraction of its allowed memory that the group uses. The allowance of a `refuse` group is reduced only by other
    * `refuse` groups.
    */
-  usedShareOf({ tally, refuses }: GroupBacklog): number {
-    const ofOthers = (refuses ? this.#ofRefusing : this.#ofAll).bytes - tally.bytes;
-    return tally.bytes / Math.max(1, GROUP_SHARE * (this.#bytesMax - ofOthers));
+  usedShareOf({ bytes, refuses }: GroupBacklog): number {
+    const ofOthers = (refuses ? this.#ofRefusing : this.#ofAll) - bytes;
+    return bytes / Math.max(1, GROUP_SHARE * (this.#bytesMax - ofOthers));
   }
 
   // refusing publishes
 
   get refusingBytes(): number {
-    return this.#ofRefusing.bytes;
+    return this.#ofRefusing;
   }
 
   /**
@@ -195,22 +120,21 @@ export class WaitingWork {
   }
 
   hasRefusingGroup(channel: string): boolean {
-    return this.#holds.find(channel).some(({ refuses }) => refuses);
+    return this.#holds.readersOf(channel).some(({ refuses }) => refuses);
   }
 
   /** See `ClusterHealth.shareOfSide`. */
   setShareOfSide(share: number): void {
-    if (share === this.#fullFrom) return;
     this.#fullFrom = share;
-    this.#updateFull();
   }
 
   #isFull(backlog: GroupBacklog): boolean {
     return backlog.refuses && this.usedShareOf(backlog) >= this.#fullFrom;
   }
 
-  #updateFull(): void {
-    const full = [...this.#holds.backlogs].filter((backlog) => this.#isFull(backlog)).map(({ hold }) => hold.group);
+  /** A group becomes full as soon as its work grows, but has room again only after this call. */
+  updateFull(): void {
+    const full = [...this.#holds.backlogs].filter((backlog) => this.#isFull(backlog)).map(({ group }) => group);
     if (full.length !== this.#full.size || !full.every((group) => this.#full.has(group))) this.#full = new Set(full);
   }
 
@@ -227,10 +151,15 @@ export class WaitingWork {
     return this.#full.size > 0 || this.#fullAtPeers.size > 0;
   }
 
-  /** The name of a `refuse` group that reads the channel and is full on this node or on another holder of the channel. */
+  /** A `refuse` group that has no room for a message of the channel, on this node or on another holder of the channel. */
   fullGroupOf(channel: string, isHolder: (peer: NodeId) => boolean): string | undefined {
+    const usedShare = this.#ofRefusing / (this.#ports.memoryBytes - this.#ports.fixedBytes());
+    const ofDeadLetters = this.#holds.ofDeadLetters(channel);
+    if (ofDeadLetters?.refuses && usedShare > MOVE_SHARE.toDeadLetters) return ofDeadLetters.group;
     const isFull = (group: string): boolean =>
-      this.#full.has(group) || [...this.#fullAtPeers].some(([peer, full]) => full.has(group) && isHolder(peer));
-    return this.#holds.find(channel).find(({ refuses, hold }) => refuses && isFull(hold.group))?.hold.group;
+      isRetryChannel(channel)
+        ? usedShare > MOVE_SHARE.toJobs
+        : this.#full.has(group) || [...this.#fullAtPeers].some(([peer, full]) => full.has(group) && isHolder(peer));
+    return this.#holds.readersOf(channel).find(({ refuses, group }) => refuses && isFull(group))?.group;
   }
 }
