@@ -6,6 +6,7 @@ export const PROGRAMS = {
   'fast-path': 'the CPU time of publishes and upgrades with and without node:http',
   guest: 'the time and memory that a node adds to the start of an app, beside Socket.IO',
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
+  jobs: 'the CPU time of a job, beside BullMQ',
   'large-messages': 'what messages of 1 MB in one room do to the nodes and to other users',
   overload: 'three nodes at ten times the load that they can take',
   replay: 'chat logs, sent through a cluster and checked',
