@@ -2,10 +2,10 @@
  * What a group has done in one slot. The same bytes (bytes.ts) are the data of an entry, which records a change, and a
  * part of a push, which brings a copy up to date. Records can be merged in any order, and any number of times.
  *
- *   group  choiceHash  (log 8  ranges (first  last)*  jobs (job)*  loss)*
+ *   group  choiceHash  (log 8  ranges (first  last)*  jobs (job)*  loss  reported)*
  *
  *   job    s  version  tries  failedAt  flags  [number  [receipt  id  lane  durationMs  expiresAt]]
- *   loss   s  [reason  channel]
+ *   loss   last  [first  reason  channel]
  */
 
 import { LIMITS } from '../../base/limits.js';
@@ -52,9 +52,10 @@ export interface JobRecord {
   readonly number: number;
 }
 
-/** Jobs of a log were removed before they were done. `s` is the last of them, and `channel` is '' if they had several. */
+/** Some jobs of a log from `first` to `last` were removed before they were done. `channel` is '' if they had several. */
 export interface Loss {
-  readonly s: number;
+  readonly first: number;
+  readonly last: number;
   readonly reason: GapReason;
   readonly channel: string;
 }
@@ -65,6 +66,8 @@ export interface LogProgress {
   readonly done: readonly number[];
   readonly jobs: readonly JobRecord[];
   readonly loss: Loss | null;
+  /** A worker has acknowledged the gap for the loss up to this number; otherwise 0. */
+  readonly reported: number;
 }
 
 export interface SlotProgress {
@@ -80,18 +83,24 @@ class ProgressWriter extends ByteWriter {
     this.reserve(NAMED_BYTES_MAX);
     this.text(group);
     this.uint(choiceHash);
-    for (const { log, done, jobs, loss } of logs) {
-      this.reserve((done.length + 3) * UINT_BYTES_MAX + jobs.length * JOB_BYTES_MAX + NAMED_BYTES_MAX);
+    for (const { log, done, jobs, loss, reported } of logs) {
+      this.reserve((done.length + 5) * UINT_BYTES_MAX + jobs.length * JOB_BYTES_MAX + NAMED_BYTES_MAX);
       this.logId(log);
       this.uint(done.length / 2);
       for (const s of done) this.uint(s);
       this.#jobs(jobs);
-      this.uint(loss?.s ?? 0);
-      if (loss === null) continue;
-      this.uint(GAP_REASONS.indexOf(loss.reason));
-      this.text(loss.channel);
+      this.#loss(loss);
+      this.uint(reported);
     }
     return this.slice(0, this.length);
+  }
+
+  #loss(loss: Loss | null): void {
+    this.uint(loss?.last ?? 0);
+    if (loss === null) return;
+    this.uint(loss.first);
+    this.uint(GAP_REASONS.indexOf(loss.reason));
+    this.text(loss.channel);
   }
 
   #jobs(jobs: readonly JobRecord[]): void {
@@ -127,7 +136,14 @@ class ProgressReader extends ByteReader {
   read(): SlotProgress {
     const [group, choiceHash] = [this.text(LIMITS.groupNameBytesMax), this.uint()];
     const logs: LogProgress[] = [];
-    while (!this.atEnd) logs.push({ log: this.logId(), done: this.#ranges(), jobs: this.#jobs(), loss: this.#loss() });
+    while (!this.atEnd)
+      logs.push({
+        log: this.logId(),
+        done: this.#ranges(),
+        jobs: this.#jobs(),
+        loss: this.#loss(),
+        reported: this.uint(),
+      });
     return { group, choiceHash, logs };
   }
 
@@ -172,9 +188,14 @@ class ProgressReader extends ByteReader {
   }
 
   #loss(): Loss | null {
-    const s = this.uint();
-    if (s === 0) return null;
-    return { s, reason: GAP_REASONS[this.uint()] ?? malformed('reason'), channel: this.text(LIMITS.channelBytesMax) };
+    const last = this.uint();
+    if (last === 0) return null;
+    return {
+      last,
+      first: this.uint(),
+      reason: GAP_REASONS[this.uint()] ?? malformed('reason'),
+      channel: this.text(LIMITS.channelBytesMax),
+    };
   }
 }
 

@@ -37,7 +37,7 @@ export const GROUP_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'a finished job takes the open ones before it along',
-    edit: inGroups('progress-writer', 'lastOpenBetween(work, log, previous, s, entries) + 1', '1'),
+    edit: inGroups('progress-writer', 'lastOpenBetween(work, log, previous, s, entries))', '0)'),
     profile: 'progress',
     seeds: [6],
   },

@@ -53,12 +53,12 @@ export class GapOffers {
   }
 
   /** Later losses are not covered, and are reported at once. */
-  acknowledge({ slot }: SlotWork, receipt: string, change: SlotChange): void {
+  acknowledge({ slot, losses: present }: SlotWork, receipt: string, change: SlotChange): void {
     const offered = this.#offered.get(slot.number);
     const losses = offered?.byReceipt.get(receipt);
     if (losses === undefined) return;
     offered!.until = 0;
-    for (const [log, { s }] of losses) change.finish(log, s);
+    for (const [log, loss] of losses) if (present.get(log) === loss) change.report(log, loss.last);
   }
 
   forget(slot: Slot): void {

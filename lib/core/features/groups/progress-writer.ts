@@ -41,9 +41,16 @@ export class Commits {
   }
 }
 
+interface LogChange {
+  readonly log: SlotLog;
+  readonly finished: number[];
+  readonly jobs: JobRecord[];
+  reported: number;
+}
+
 /** What one write changes in a slot. */
 export class SlotChange {
-  readonly #logs: { readonly log: SlotLog; readonly finished: number[]; readonly jobs: JobRecord[] }[] = [];
+  readonly #logs: LogChange[] = [];
 
   get isEmpty(): boolean {
     return this.#logs.length === 0;
@@ -57,15 +64,22 @@ export class SlotChange {
     this.#of(log).jobs.push(job);
   }
 
-  #of(log: SlotLog) {
+  /** A worker has acknowledged the gap for the log's loss, which ends at this number. */
+  report(log: SlotLog, last: number): void {
+    this.finish(log, last);
+    this.#of(log).reported = last;
+  }
+
+  #of(log: SlotLog): LogChange {
     for (const change of this.#logs) if (change.log === log) return change;
-    this.#logs.push({ log, finished: [], jobs: [] });
+    this.#logs.push({ log, finished: [], jobs: [], reported: 0 });
     return this.#logs.at(-1)!;
   }
 
   toLogs(work: SlotWork, entries: Entries): LogProgress[] {
-    return this.#logs.map(({ log, finished, jobs }) => {
-      return { log: log.id, done: rangesOf(work, log, finished, entries), jobs, loss: null };
+    return this.#logs.map((change) => {
+      const { log, jobs, reported } = change;
+      return { log: log.id, done: rangesOf(work, change, entries), jobs, loss: null, reported };
     });
   }
 }
@@ -117,21 +131,23 @@ export class ProgressWriter {
  * ranges of a log therefore join as soon as no job is left between them. They never reach before the group's first job in
  * the log, because a merge of two holds may move the group's beginning back.
  */
-function rangesOf(work: SlotWork, log: SlotLog, finished: number[], entries: Entries): number[] {
+function rangesOf(work: SlotWork, { log, finished, reported }: LogChange, entries: Entries): number[] {
+  const loss = reported === 0 ? work.losses.get(log) : undefined;
   const ranges: number[] = [];
   const [lowestDone = Number.POSITIVE_INFINITY] = work.backlog.doneIn(log);
   for (const s of finished.sort((a, b) => a - b)) {
     const previous = ranges.at(-1) ?? Math.min(lowestDone, s) - 1;
     // nothing is known of the entries that have not arrived
     const isAlone = s === previous + 1 || s > log.end;
-    const first = isAlone ? s : lastOpenBetween(work, log, previous, s, entries) + 1;
+    const lastLost = loss !== undefined && loss.first < s ? Math.min(loss.last, s - 1) : 0;
+    const first = isAlone ? s : Math.max(lastLost, lastOpenBetween(work, log, previous, s, entries)) + 1;
     if (ranges.length > 0 && first <= previous + 1) ranges[ranges.length - 1] = s;
     else ranges.push(first, s);
   }
   return ranges;
 }
 
-/** The highest number between `after` and `before` of an entry, a lease or a loss that is not done; `after` if there is none. */
+/** The highest number between `after` and `before` of an entry or a lease that is not done; `after` if there is none. */
 function lastOpenBetween(work: SlotWork, log: SlotLog, after: number, before: number, entries: Entries): number {
   let last = after;
   for (const queue of work.queues) {
@@ -144,6 +160,5 @@ function lastOpenBetween(work: SlotWork, log: SlotLog, after: number, before: nu
     }
   }
   for (const { s, lease } of work.jobs.get(log)?.values() ?? []) if (lease !== null && s > last && s < before) last = s;
-  const lost = work.losses.get(log)?.s ?? 0;
-  return lost > last && lost < before ? lost : last;
+  return last;
 }

@@ -150,7 +150,7 @@ export class Schedule {
     work.countLost();
     const change = new SlotChange();
     this.#setTurn(work, change);
-    if (work.queues.length === 0) finishOrphans(work, change);
+    if (work.queues.length + work.losses.size === 0) finishOrphans(work, change);
     if (!change.isEmpty && !this.#writer.write(work, change)) this.#blocked.add(slot);
     return COST.check * (1 + work.queues.length) + (change.isEmpty ? 0 : COST.send);
   }
@@ -218,7 +218,7 @@ export class Schedule {
   }
 }
 
-/** In a slot without queues, the records are those of jobs that were cleared or removed. */
+/** In a slot without queues or losses, the records are those of jobs that were cleared, or whose loss is reported. */
 function finishOrphans(work: SlotWork, change: SlotChange): void {
   for (const [log, jobs] of work.jobs)
     for (const { s, lease } of jobs.values()) if (lease === null && s <= log.end) change.finish(log, s);

@@ -116,6 +116,10 @@ export function learnSummary(
   now: number,
 ): void {
   const slot = store.slot(part.slot);
+  for (const { id, end, forgottenStamp } of part.logs) {
+    const log = slot.findLog(id);
+    if (forgottenStamp > 0 && end > 0 && log !== undefined) store.queues.onForgotten(slot, log, end);
+  }
   const missed = part.logs.filter(({ id, purgedUpTo }) => purgedUpTo > (slot.seenUpTo(id) ?? 0));
   // while a copy is filled, each sender's summary repeats what the first one has said
   const isNews = missed.some(({ id, purgedUpTo }) => purgedUpTo > (slot.findLog(id)?.purgedUpTo ?? 0));

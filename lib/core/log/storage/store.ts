@@ -314,6 +314,7 @@ export class ChannelStore {
     log.raiseForgottenUpTo(forgotten);
     slot.addLog(log);
     this.#logCount++;
+    if (forgotten > 0) this.queues.onForgotten(slot, log, forgotten);
     return log;
   }
 

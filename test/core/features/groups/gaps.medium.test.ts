@@ -77,6 +77,27 @@ test('a gap outlives both its worker and the node that has reported it', (t) => 
   t.deepEqual(shown(cluster.next(100, 2 * LEASE_MS).items), [GAP]);
 });
 
+for (const where of ['the owner', 'a copy that takes over'])
+  test(`a gap stays although the last job that ${where} has lost is acknowledged`, (t) => {
+    const cluster = new PatternCluster(2);
+    cluster.putGroup('job:*', LEASE_MS);
+    const owner = cluster.ownerOf('job:a');
+    const { placement } = owner.core;
+    const neighbours = Array.from({ length: 200 }, (_, i) => `job:${i}`);
+    const channels = ['job:a', neighbours.find((name) => placement.slotOf(name) === placement.slotOf('job:a'))!];
+    for (const channel of channels) cluster.send(channel, { channel });
+    const [first, last] = [cluster.next(1), cluster.next(1)];
+    cluster.ack(first, { done: [] });
+    const { store } = cluster.live.find((node) => (node === owner) === (where === 'the owner'))!.core.channels;
+    for (const channel of channels) store.removeFirst(store.channel(channel)!, 'size', cluster.now);
+    cluster.ack(last);
+    if (where !== 'the owner') cluster.kill(owner);
+    const batch = cluster.next();
+    t.deepEqual(shown(batch.items), ['gap in ']);
+    cluster.ack(batch);
+    t.deepEqual(cluster.next(100, 2 * LEASE_MS).items, []);
+  });
+
 /** The owner dies after it has stored a lease of these jobs, and `a` is deleted before the next owner answers. */
 function withInterruptedCall(...jobs: string[]): { cluster: PatternCluster; batch: WorkBatch } {
   const cluster = new PatternCluster(3);

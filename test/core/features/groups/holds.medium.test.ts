@@ -419,9 +419,8 @@ test('what only a copy has evicted counts as lost when that copy takes over', (t
   const before = cluster.lost('work');
   cluster.stop(cluster.live[0]!);
   cluster.run(3_000);
-  const lost = cluster.lost('work');
-  t.true(lost > before);
-  t.is(cluster.workOff().filter((data) => data === PADDING).length, length - lost);
+  t.true(cluster.lost('work') > before);
+  t.is(cluster.workOff().filter((data) => data === PADDING).length, length - cluster.lost('work'));
 });
 
 for (const whenFull of ['drop', 'refuse'] as const) {

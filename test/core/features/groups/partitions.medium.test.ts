@@ -454,6 +454,23 @@ test('a lease that the far side has let expire does not undo the next one on the
   t.false(workOffAt(cluster, near).includes('job:b'));
 });
 
+test('a node that was down for days repeats no job whose progress the others have forgotten', (t) => {
+  const cluster = new PatternCluster(3, {}, { hasDisks: true });
+  const [near, , away] = cluster.live as [TestNode, TestNode, TestNode];
+  cluster.putGroup('job:*', LEASE_MS);
+  for (const channel of CHANNELS) cluster.send(channel, { channel });
+  cluster.run(1_000);
+  cluster.kill(away);
+  t.is(workOffAt(cluster, near).length, CHANNELS.length);
+  for (let days = 0; days < 3; days++) {
+    cluster.now += 86_400_000;
+    cluster.run(15_000);
+    for (const channel of CHANNELS) cluster.send('chat', { channel: `other:${channel}` });
+  }
+  restartAll(cluster, [away]);
+  t.deepEqual(workOffAt(cluster, near), []);
+});
+
 test('a job that is deleted after the partition is not handed out', (t) => {
   const { cluster, far, channel, workOff } = withSides();
   cluster.isolate(...far);

@@ -81,8 +81,8 @@ export class GroupBacklog {
     return this.#done.get(log) ?? NOTHING_DONE;
   }
 
-  isDone(log: SlotLog, s: number): boolean {
-    return includes(this.doneIn(log), s);
+  isDone(log: SlotLog, first: number, last = first): boolean {
+    return includes(this.doneIn(log), first, last);
   }
 
   addDone(log: SlotLog, first: number, last: number): void {

@@ -7,9 +7,10 @@ export type DoneRanges = readonly number[];
 
 export const NOTHING_DONE: DoneRanges = [];
 
-export function includes(ranges: DoneRanges, s: number): boolean {
-  const at = firstEndingFrom(ranges, s);
-  return at < ranges.length && ranges[at]! <= s;
+/** Whether all numbers from `first` to `last` are in the ranges. */
+export function includes(ranges: DoneRanges, first: number, last = first): boolean {
+  const at = firstEndingFrom(ranges, last);
+  return at < ranges.length && ranges[at]! <= first;
 }
 
 /** Adds the numbers from `first` to `last`, and joins the ranges that they touch. */

@@ -67,11 +67,12 @@ export class SlotWork {
   }
 
   mergeLoss(log: SlotLog, loss: Loss): void {
-    if (this.backlog.isDone(log, loss.s)) return;
+    if (this.backlog.isDone(log, loss.first, loss.last)) return;
     if (this.#losses === NONE) this.#losses = new Map();
     const known = this.#losses.get(log) ?? loss;
     const channel = known.channel === loss.channel ? loss.channel : '';
-    this.#losses.set(log, { s: Math.max(known.s, loss.s), reason: loss.reason, channel });
+    const [first, last] = [Math.min(known.first, loss.first), Math.max(known.last, loss.last)];
+    this.#losses.set(log, { first, last, reason: loss.reason, channel });
   }
 
   /** This node has removed the job of the loss. */
@@ -87,13 +88,14 @@ export class SlotWork {
     this.#uncounted = 0;
   }
 
-  /** Drops the records of the log's jobs that are done, or all of them if `isForgotten`. */
-  dropRecords(log: SlotLog, isForgotten = false): void {
+  /** Drops the records of the log's jobs that are done, or all of them if `isForgotten`. `reported`: see `LogProgress`. */
+  dropRecords(log: SlotLog, reported: number, isForgotten = false): void {
     const jobs = this.#jobs.get(log);
     for (const s of jobs?.keys() ?? []) if (isForgotten || this.backlog.isDone(log, s)) jobs!.delete(s);
     if (jobs?.size === 0) this.#jobs.delete(log);
     const loss = this.#losses.get(log);
-    if (loss !== undefined && (isForgotten || this.backlog.isDone(log, loss.s))) this.#losses.delete(log);
+    if (loss !== undefined && (isForgotten || loss.last <= reported || this.backlog.isDone(log, loss.first, loss.last)))
+      this.#losses.delete(log);
     if (this.#losses.size === 0) this.#uncounted = 0;
   }
 }

@@ -163,14 +163,14 @@ export class WorkQueues {
     const backlog = this.#holds.backlogOf(group);
     if (backlog?.choiceHash !== choiceHash) return;
     const work = this.#workIn(slot, backlog);
-    for (const { log: id, done, jobs, loss } of logs) {
+    for (const { log: id, done, jobs, loss, reported } of logs) {
       const log = this.#ports.logOf(slot, id);
       if (log === undefined) continue;
       for (let i = 0; i < done.length; i += 2) backlog.addDone(log, done[i]!, done[i + 1]!);
-      if (done.length > 0) work.dropRecords(log);
+      if (done.length > 0) work.dropRecords(log, reported);
       for (const job of jobs) work.mergeJob(log, job);
       // a node that has had the entry either still holds it, or has noted its loss itself
-      if (loss !== null && loss.s > log.end) work.mergeLoss(log, loss);
+      if (loss !== null && loss.last > log.end) work.mergeLoss(log, loss);
     }
     for (const { channel } of work.queues.filter(({ log, s }) => backlog.isDone(log, s))) {
       for (const queue of this.of(channel)) queue.advance(this.#entries);
@@ -188,10 +188,20 @@ export class WorkQueues {
         const loss = work?.losses.get(log) ?? null;
         for (let at = 0; at < Math.max(allDone.length, allJobs.length, loss ? 1 : 0); at += ITEMS_PER_RECORD) {
           const [done, jobs] = [allDone.slice(at, at + ITEMS_PER_RECORD), allJobs.slice(at, at + ITEMS_PER_RECORD)];
-          yield { group: backlog.group, choiceHash: backlog.choiceHash, logs: [{ log: log.id, done, jobs, loss }] };
+          yield {
+            group: backlog.group,
+            choiceHash: backlog.choiceHash,
+            logs: [{ log: log.id, done, jobs, loss, reported: 0 }],
+          };
         }
       }
     }
+  }
+
+  /** A node has forgotten the log up to `end`, and its progress with it. It does that only once no group needs any of it. */
+  onForgotten(slot: SlotState, log: SlotLog, end: number): void {
+    const logs = [{ log: log.id, done: [1, end], jobs: [], loss: null, reported: 0 }];
+    for (const { group, choiceHash } of this.#holds.backlogs) this.onProgress(slot, { group, choiceHash, logs });
   }
 
   forgetLog(log: SlotLog): void {
@@ -199,7 +209,7 @@ export class WorkQueues {
       backlog.forgetLog(log);
       const work = slotsOf(backlog).get(log.slot.number);
       if (work === undefined) continue;
-      work.dropRecords(log, /* isForgotten */ true);
+      work.dropRecords(log, /* reported */ 0, /* isForgotten */ true);
       this.#afterChangeIn(work);
     }
   }
@@ -256,5 +266,5 @@ function queueOf(channel: Channel, backlog: GroupBacklog): WorkQueue | undefined
 
 /** Workers do not know the names of retry channels. */
 function lossOf({ name }: Channel, s: number, reason: GapReason): Loss {
-  return { s, reason, channel: isRetryChannel(name) ? '' : name };
+  return { first: s, last: s, reason, channel: isRetryChannel(name) ? '' : name };
 }
