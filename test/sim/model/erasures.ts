@@ -17,10 +17,10 @@ export const LISTED_AS: Readonly<Partial<Record<LossExcuse, string>>> = {
   retention: 'A channel exceeds its [retention]',
   'key-age': 'A channel exceeds its [retention]',
   eviction: '`--history-memory` is full',
-  'group-full': 'A group exceeds [its share of memory]',
+  'group-full': "A group with `whenFull: 'drop'` exceeds",
   'forgotten-unread': 'A subscriber is away for over a day',
   'reused-id': 'You give a new message an `id` that the channel remembers',
-  'group-created-again': 'A worker creates its group again',
+  'group-created-again': 'You [restore a backup]',
 };
 
 /** In these cases nothing is lost, because a user has removed the write, or a subscriber was not promised to get it. */

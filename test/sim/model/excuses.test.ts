@@ -65,7 +65,7 @@ const LOST_GROUP: Case = {
 };
 const CLEARING: Case = {
   outages: [ONE_NODE],
-  gap: { to: READERS, reason: 'reset' },
+  gap: { to: BUT_GROUP, reason: 'reset' },
   // without an answer, the clearing may or may not have removed what was written before it
   change: ({ writes }) => writes.push(newWrite('clear', FAULT_AT, { outcome: 'unknown' })),
   allows: ['deleted'],
@@ -127,7 +127,7 @@ const CASES: Readonly<Record<Excuse, Case>> = {
   },
   'gap-for-overlapping-faults': {
     outages: [ONE_NODE, { from: FAULT_AT + 1_000 }],
-    gap: { ...GAP_OF_ALL, to: ['pattern', 'group'] },
+    gap: GAP_OF_ALL,
     allows: [],
   },
   deleted: CLEARING,

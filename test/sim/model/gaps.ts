@@ -44,12 +44,12 @@ export class GapRules {
     const { rollbacks, timeline, excused } = this.#facts;
     const gaps = reading.events.filter((event) => event.type === 'gap');
     for (const gap of gaps) {
-      // such a gap tells a group that jobs are gone, which not even overlapping faults excuse
-      const reportsLostWork = reading.by === 'group' && (!gap.isOfAll || isCreatedAgain(gap));
+      const isGroup = reading.by === 'group';
+      const reportsLostWork = isGroup && (!gap.isOfAll || isCreatedAgain(gap));
       const since = this.#wasCurrentAt(reading, gap.at);
       const isExcused = excused.acceptsGap({
         ...this.#causesOf(channel, reading, gap, since),
-        'gap-for-overlapping-faults': () => !reportsLostWork && !timeline.isPrecise(since, gap.at),
+        'gap-for-overlapping-faults': () => !isGroup && !timeline.isPrecise(since, gap.at),
       });
       const what = `${describeReading(reading)} got the gap ${gap.reason}${gap.isOfAll ? ' for all channels' : ''}`;
       if (!isExcused) yield { rule: reportsLostWork ? 'work-is-kept' : 'gap-has-cause', time: gap.at, what };
@@ -107,14 +107,14 @@ export class GapRules {
     if (gap.reason === 'reset')
       return {
         ...ofEveryGap,
-        'gap-for-deletion': () => recent.some(({ kind }) => kind === 'clear' || kind === 'delete'),
+        'gap-for-deletion': () => !isGroup && recent.some(({ kind }) => kind === 'clear' || kind === 'delete'),
       };
     const missed = this.#mayHaveMissed(channel, reading, gap, recent);
     const isKeptForGroup = (write: Write): boolean => isGroup && write.calledAt > reading.subscribedAt;
     return {
       ...ofEveryGap,
       'gap-for-stray-write': () => missed.some(isStray),
-      'gap-for-deletion': () => missed.some((write) => channel.mayBeCleared(write, gap.at)),
+      'gap-for-deletion': () => !isGroup && missed.some((write) => channel.mayBeCleared(write, gap.at)),
       'gap-for-retention': () => missed.some((write) => !isKeptForGroup(write) && !channel.isRetained(write, gap.at)),
     };
   }

@@ -10,8 +10,6 @@ export const LEASE_MS = { fixed: 4_000, renewed: 8_000 } as const;
 const RENEW_MS = 2_000;
 const LONG_JOB_MS = 18_000;
 const RESTART_MS = 200;
-/** docs/workers.md: a message may be handed out for this long after its deletion. */
-const GROUP_STALE_MS = 1_000;
 
 export interface WorkerSetup {
   readonly name: string;
@@ -77,7 +75,7 @@ export class HttpWorker {
     const from = ports.now();
     const lease: WorkerLease = { askedAt, givenBy, endsAt: askedAt + this.#leaseMs };
     for (const { channel, events } of batch.items)
-      record(this.#app.readings, channel, events, { at: from, currentAt: askedAt - GROUP_STALE_MS, lease });
+      record(this.#app.readings, channel, events, { at: from, currentAt: askedAt, lease });
     const jobs = batch.items.filter(({ events }) => events[0]?.type !== 'gap');
     const failed = [...jobs.keys()].filter((i) => isFailing(jobs[i]!.channel));
     for (const i of failed)

@@ -291,11 +291,10 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     two().reader(100, 'x', 'y').by('pattern'),
   ],
   [
-    'a group hands out a deleted message, unless a gap hides the deletion',
+    'a group hands out a deleted message',
     'gone-is-gone',
     deleted().reader(100, 'x').by('group').asks(3),
     deleted().reader(100, 'x').by('group').asks(1.5),
-    deleted().reader(100, 'x', 'gap of all').by('group').overlapsUntil(20).asks(5),
   ],
   [
     'a group repeats a message within its lease, even after a fault',
@@ -702,10 +701,10 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     story().job(1, 20, true).overlapsUntil(30),
   ],
   [
-    'overlapping faults repeat a job, even after a gap',
+    'overlapping faults repeat a job',
     'delivered-once',
-    two().overlapsUntil(20).reader(100, 'x', 'y', 'gap of all', 'y').by('group'),
-    two().overlapsUntil(20).reader(100, 'x', 'y', 'gap of all').by('group'),
+    two().overlapsUntil(20).reader(100, 'x', 'y', 'y').by('group'),
+    two().overlapsUntil(20).reader(100, 'x', 'y').by('group'),
   ],
   [
     'a job that was finished before a partition runs again, unless it was under way when that began',
@@ -784,10 +783,10 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
   ['overlapping faults hide a message without a gap', 'no-silent-hole', two().overlapsUntil(20).reader(100, 'y')],
   ['overlapping faults undo a deletion', 'gone-is-gone', deleted().overlapsUntil(20).read(3, 'history', 'x')],
   [
-    'a job is missing behind a gap that overlapping faults have caused',
-    'work-is-kept',
-    two().overlapsUntil(20).reader(100, 'gap of all', 'y').by('group'),
+    'overlapping faults give a group a gap',
+    'gap-has-cause',
     two().overlapsUntil(20).reader(100, 'gap of all', 'x', 'y').by('group'),
+    two().overlapsUntil(20).reader(100, 'gap of all', 'x', 'y').by('pattern'),
   ],
   [
     'a deploy that has killed nodes gives a group a gap',

@@ -289,18 +289,12 @@ class Judge {
     const screen = new Map<Write, string>();
     /** When each message first came, and when each gap did. */
     const [cameAt, gaps] = [new Map<Write, number>(), [] as number[]];
-    const allGaps = reading.events.filter(({ type }) => type === 'gap');
     for (const event of reading.events) {
       if (event.type === 'gap') gaps.push(event.at);
       else if (event.type === 'deleted') {
         for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
       } else {
-        // docs/workers.md: a group still hands out a message that it has fetched if a gap hides the deletion
-        const writtenAt = this.#writes.get(event.text)?.calledAt ?? NEVER;
-        const mayMissDeletion =
-          reading.by === 'group' &&
-          allGaps.some(({ at }) => at >= writtenAt && at <= this.#timeline.afterCalm(event.at, ANSWER_MS));
-        const currentAt = (mayMissDeletion ? undefined : event.currentAt) ?? reading.calledAt;
+        const currentAt = event.currentAt ?? reading.calledAt;
         for (const write of this.#shown(event.text, reading.channel, where, currentAt, event.at)) {
           if (reading.by !== undefined && !received.has(write))
             this.#checkOrder(channel, reading, write, received.keys(), event.at);
