@@ -133,7 +133,7 @@ export class Channels {
     this.#barrier = this.#journal?.barrier ?? null;
     this.#retention = new Retention(this.store, ports);
     this.limitChanges = new LimitChanges(this.store, ports);
-    this.#delivery = new Delivery(this.store, this.copies, this.#retention, this.#barrier, ports);
+    this.#delivery = new Delivery(this.store, this.copies, this.#retention, this.#barrier, health, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
       health,

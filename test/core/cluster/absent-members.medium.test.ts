@@ -9,11 +9,18 @@ const CHANNELS = Array.from({ length: 24 }, (_, i) => `show:${i}`);
 const NOTICED_MS = 45_000;
 const MINUTE_MS = 60_000;
 
-/** The distinct outcomes of a write to the key in all channels. */
-function write(cluster: KeyedCluster, node: TestNode, key: string, ifAbsent: boolean): string {
-  const sent = CHANNELS.map((channel) => cluster.publish(node, channel, 1, undefined, undefined, { key, ifAbsent }));
+function startWrites(cluster: KeyedCluster, node: TestNode, key: string, ifAbsent: boolean) {
+  return CHANNELS.map((channel) => cluster.publish(node, channel, 1, undefined, undefined, { key, ifAbsent }));
+}
+
+function outcomesOf(cluster: KeyedCluster, sent: ReturnType<typeof startWrites>): string {
   cluster.runUntil(() => sent.every(({ result }) => result !== undefined), 12_000);
   return [...new Set(sent.map(({ result }) => codeOf(result!)))].sort().join();
+}
+
+/** The distinct outcomes of a write to the key in all channels. */
+function write(cluster: KeyedCluster, node: TestNode, key: string, ifAbsent: boolean): string {
+  return outcomesOf(cluster, startWrites(cluster, node, key, ifAbsent));
 }
 
 const claim = (cluster: KeyedCluster, node: TestNode, key = 'seat'): string => write(cluster, node, key, true);
@@ -233,3 +240,32 @@ for (const [old, fresh, how] of [
     t.true(outcomes.includes('unavailable'), outcomes.join(' and '));
   });
 }
+
+test('new nodes do not grant a claim that was under way when the old ones fell silent', (t) => {
+  const cluster = new KeyedCluster(2);
+  const old = cluster.live;
+  const [fresh] = deploy(cluster, 3) as [TestNode];
+  const underWay = startWrites(cluster, fresh, 'seat', true);
+  // this looks like a silent partition, in which the old nodes forget the new ones and grant the key
+  for (const node of old) cluster.vanish(node);
+  t.notRegex(outcomesOf(cluster, underWay), /ok/);
+});
+
+test('old nodes do not grant a claim that was under way when their links to the new ones were reset', (t) => {
+  const cluster = new KeyedCluster(2);
+  const old = cluster.live;
+  const [fresh] = deploy(cluster, 2) as [TestNode];
+  const underWay = startWrites(cluster, old[0]!, 'seat', true);
+  split(cluster, old);
+  t.is(claim(cluster, fresh), 'ok');
+  t.notRegex(outcomesOf(cluster, underWay), /ok/);
+});
+
+test('a claim that was under way when a deploy killed the old nodes is granted', (t) => {
+  const cluster = new KeyedCluster(2);
+  const old = cluster.live;
+  const [fresh] = deploy(cluster, 2) as [TestNode];
+  const underWay = startWrites(cluster, fresh, 'seat', true);
+  for (const node of old) cluster.kill(node);
+  t.is(outcomesOf(cluster, underWay), 'ok');
+});

@@ -430,7 +430,7 @@ export class Owner {
     }
     if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
     const { log } = this.#store.entries.partAt(channel, address);
-    this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));
+    this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now), now);
   }
 }
 

@@ -11,6 +11,7 @@ import { appended } from '../../runtime/memory/appended.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
 import { type Gap, MOVED_IN_DOUBT, TIMED_OUT } from '../append.js';
+import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Retention } from '../retention/retention.js';
 import type { Channel } from '../storage/channel.js';
@@ -32,6 +33,7 @@ export class Delivery {
   readonly #copies: Copies;
   readonly #retention: Retention;
   readonly #barrier: SyncBarrier | null;
+  readonly #health: Pick<ClusterHealth, 'claimDoubt'>;
   readonly #ports: ChannelsPorts;
   /** Logs whose commit index may advance. Invariant: a log is here exactly while its `needsRecheck` is set. */
   #toRecheck: SlotLog[] = [];
@@ -62,12 +64,14 @@ export class Delivery {
     copies: Copies,
     retention: Retention,
     barrier: SyncBarrier | null,
+    health: Pick<ClusterHealth, 'claimDoubt'>,
     ports: ChannelsPorts,
   ) {
     this.#store = store;
     this.#copies = copies;
     this.#retention = retention;
     this.#barrier = barrier;
+    this.#health = health;
     this.#ports = ports;
   }
 
@@ -144,9 +148,9 @@ export class Delivery {
   }
 
   /** A publisher has again sent a message that this node already holds, and may have delivered. */
-  onDuplicate(publish: WaitingPublish): void {
+  onDuplicate(publish: WaitingPublish, now: number): void {
     this.#inFlight++;
-    this.#answerOrWait(publish);
+    this.#answerOrWait(publish, now);
   }
 
   /** Readers of the channel miss entries that will not come. */
@@ -191,7 +195,7 @@ export class Delivery {
     for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
     const publishes = this.#toAnswer;
     this.#toAnswer = [];
-    for (const publish of publishes) this.#answerOrWait(publish);
+    for (const publish of publishes) this.#answerOrWait(publish, now);
   }
 
   /** The last entry that may be committed. Later ones are not in another zone yet, or not on this node's disk. */
@@ -336,15 +340,18 @@ export class Delivery {
 
   // answers to publishers
 
-  #answerOrWait(publish: WaitingPublish): void {
+  #answerOrWait(publish: WaitingPublish, now: number): void {
     const { channel, log, s, isAnswered } = publish;
     if (isAnswered) return;
     const copies = log.copiesOf(s);
     // if the publisher sent the message again, it may have been delivered long ago and have lost a copy since
     const hasCopies = copies >= this.#copies.requiredHolders && this.#copies.otherZones.heldUpTo(log) >= s;
     const isStored = hasCopies && (channel.findPart(log)?.deliveredUpTo ?? 0) >= s;
-    if (isStored) this.#answer(publish, publish.success(copies));
-    else this.#toAnswer.push(publish);
+    if (!isStored) return void this.#toAnswer.push(publish);
+    // Members may have become absent while a claim waited. If they were a deployment, the commit has stopped waiting for them, so
+    // they may grant the key too. The owner decides again when the claim is retried.
+    const isInDoubt = publish.request.entry.ifAbsent && this.#health.claimDoubt(now) !== 'none';
+    this.#answer(publish, isInDoubt ? MOVED_IN_DOUBT : publish.success(copies));
   }
 
   #answer(publish: WaitingPublish, result: AppendResult): void {
