@@ -9,8 +9,8 @@ const CHANNELS = Array.from({ length: 24 }, (_, i) => `show:${i}`);
 const NOTICED_MS = 45_000;
 const MINUTE_MS = 60_000;
 
-function startWrites(cluster: KeyedCluster, node: TestNode, key: string, ifAbsent: boolean) {
-  return CHANNELS.map((channel) => cluster.publish(node, channel, 1, undefined, undefined, { key, ifAbsent }));
+function startWrites(cluster: KeyedCluster, node: TestNode, key: string, ifAbsent: boolean, id?: string) {
+  return CHANNELS.map((channel) => cluster.publish(node, channel, 1, id, undefined, { key, ifAbsent }));
 }
 
 function outcomesOf(cluster: KeyedCluster, sent: ReturnType<typeof startWrites>): string {
@@ -268,4 +268,17 @@ test('a claim that was under way when a deploy killed the old nodes is granted',
   const underWay = startWrites(cluster, fresh, 'seat', true);
   for (const node of old) cluster.kill(node);
   t.is(outcomesOf(cluster, underWay), 'ok');
+});
+
+test('a claim that has left the history during a partition is not confirmed to a retry if the other side granted the key', (t) => {
+  const cluster = new KeyedCluster(2);
+  const old = cluster.live;
+  const [fresh] = deploy(cluster, 2) as [TestNode];
+  const attempt = () => startWrites(cluster, old[0]!, 'seat', true, 'same id');
+  attempt();
+  // the partition lasts longer than the history keeps messages
+  split(cluster, old);
+  t.is(claim(cluster, fresh), 'ok');
+  cluster.rejoin();
+  t.is(outcomesOf(cluster, attempt()), 'exists');
 });

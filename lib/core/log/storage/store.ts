@@ -59,7 +59,7 @@ const EVICTED_NAMES_SHARE = 1 / 64;
 const EVICTED_KEPT_MS_MIN = 3_600_000;
 
 export interface StorePorts
-  extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate' | 'runsFirstRelease'> {
+  extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate' | 'runsFirstRelease' | 'claimDoubt'> {
   isServed(slot: Slot): boolean;
   isReadable(channel: string): boolean;
   /** Readers of the channel miss entries that will not come. */
@@ -627,8 +627,7 @@ export class ChannelStore {
     const idIfTaken = reason === 'size' ? 'pass on' : 'remember';
     const idFate = isIdFree || this.#hasIdExpired(channel, entry, now) ? 'free' : idIfTaken;
     this.deduplicator.onEntryRemoved(channel, entry, idFate, now);
-    // only an owner that has all earlier entries knows that no other `ifAbsent` has beaten this one (keys/claims.ts)
-    const hasWon = entry.tagged?.ifAbsent && !isIdFree && this.#ports.isReadable(channel.name);
+    const hasWon = entry.tagged?.ifAbsent && !isIdFree && this.#knowsRivalClaims(channel, now);
     if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, idFate);
     this.userBytes.add(accountOf(entry.user, channel.name), -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
@@ -645,6 +644,11 @@ export class ChannelStore {
       channel.setLimits(this.limits.of(channel.name));
       this.updateOverLimit(channel);
     }
+  }
+
+  /** Only an owner that has all earlier entries, and misses no node that may grant claims, sees every rival (keys/claims.ts). */
+  #knowsRivalClaims(channel: Channel, now: number): boolean {
+    return this.#ports.isReadable(channel.name) && (this.#ports.claimDoubt?.(now) ?? 'none') === 'none';
   }
 
   /**
