@@ -30,7 +30,7 @@ const KEY_BYTES = 1_100;
 const CHANNEL_BYTES = 450;
 /** A write that was answered within this time cannot have been tried at a second owner. */
 const FIRST_TRY_MS = 5;
-const ID_KEPT_MS = 110_000;
+export const ID_KEPT_MS = 110_000;
 /** A failed node stays a member for this long. */
 const MEMBER_KEPT_MS = 15 * 60_000;
 
@@ -157,11 +157,13 @@ export class ChannelModel {
     return this.follow(write, at).find((other) => replaces(other) && !this.#mayBeForgotten(other, write, at));
   }
 
-  /** The value may be known only to nodes that come back by this time, after the others have forgotten that its key was removed. */
+  /** The value or job may be known only to nodes that come back by this time, after the others have forgotten its removal. */
   #mayBeForgotten(removal: Write, set: Write, at: number): boolean {
     const fullFrom = Math.max(this.#limits.removalsFillAt, removal.calledAt);
     const mayBeCrowdedOut = fullFrom <= at && !this.#timeline.isCalm(fullFrom, at);
-    if (set.kind !== 'set' || (at - set.calledAt < CHANNEL_KEPT_MS && !mayBeCrowdedOut)) return false;
+    // a job does not expire either
+    const isKept = set.kind === 'set' || this.readings.some(({ by }) => by === 'group');
+    if (!isKept || (at - set.calledAt < CHANNEL_KEPT_MS && !mayBeCrowdedOut)) return false;
     if (removal.kind === 'set') {
       // a newer value is forgotten with the removal of its key, which may be the owner's own
       const later = this.mayFollow(removal, NEVER);

@@ -1,5 +1,5 @@
 /** Says when a group may hand out a job again. A job that a worker has finished comes again only for one of a few reasons. */
-import { type ChannelModel, hasSameId } from './channel-model.js';
+import { type ChannelModel, hasSameId, ID_KEPT_MS } from './channel-model.js';
 import { NEVER, type Outage, type ReaderEvent, type Settings, type UserHistory, type Write } from './history.js';
 import { isAway, type Timeline } from './timeline.js';
 
@@ -23,6 +23,9 @@ export class JobRepeats {
     const { endsAt = NEVER, askedAt = last.at, finishedAt = NEVER } = last.lease ?? {};
     if (repeat.at >= endsAt || this.#wasRolledBack(askedAt, repeat.at)) return true;
     if (this.#wasUnderWay(askedAt, Math.min(finishedAt + SPREAD_MS, repeat.at))) return true;
+    // docs/design/faults.md: its first attempt may be on a node that stays away until the others have forgotten the retry
+    const isAwayForLong = this.#timeline.hasOutageOf(ID_KEPT_MS, job.calledAt, job.returnedAt);
+    if (isAwayForLong && channel.mayBeStoredTwice(job) && !channel.isRetained(job, repeat.at)) return true;
     if (!this.#timeline.isDivided(job.calledAt, repeat.at)) return false;
     if (channel.mayBeStoredTwice(job) || channel.writes.some((other) => hasSameId(other, job))) return true;
     // while many nodes are away, a lease may be lost before it ends

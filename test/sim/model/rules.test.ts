@@ -285,6 +285,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
   ],
   ['two workers have one channel at once', 'one-worker', two().job(3, 5).job(4, 6), two().job(3, 4).job(4, 6)],
   [
+    'two workers have one channel after a partition, unless both sides have had it',
+    'one-worker',
+    two().splits(5, 30).job(10, 50).job(45, 46),
+    two().splits(5, 30).job(10, 50).job(11, 12).job(45, 46),
+  ],
+  [
     'a pattern gives two messages in the wrong order',
     'in-order',
     two().reader(100, 'y', 'x').by('pattern'),

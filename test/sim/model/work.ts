@@ -24,11 +24,15 @@ export class GroupWork {
 
   *ofJobs(): Generator<Violation> {
     const lastToEnd = new Map<string, Job>();
+    /** Another side of a partition has had their channel too. Its progress may end their lease when the sides meet. */
+    const contested = new Set<Job>();
     for (const job of [...this.#history.jobs].sort((a, b) => a.from - b.from)) {
       const { channel, from, to, lostAt } = job;
       const other = lastToEnd.get(channel);
       if (other === undefined || to > other.to) lastToEnd.set(channel, job);
-      if (channel !== '' && other && from < Math.min(other.to, to) && !this.#timeline.isDivided(from, from))
+      const overlaps = other !== undefined && from < Math.min(other.to, to);
+      if (overlaps && this.#timeline.isDivided(from, from)) contested.add(other).add(job);
+      if (overlaps && channel !== '' && !contested.has(other))
         yield {
           rule: 'one-worker',
           time: from,
