@@ -5,6 +5,8 @@ import { isAway, type Timeline } from './timeline.js';
 
 /** An acknowledgement is confirmed once `acks` nodes have it. It has reached the other copies after this time. */
 const SPREAD_MS = 250;
+/** A node keeps a slot for this long after it has handed it over. */
+const FORMER_HOLDER_MS = 300_000;
 
 export class JobRepeats {
   readonly #history: UserHistory;
@@ -30,6 +32,7 @@ export class JobRepeats {
     if (channel.mayBeStoredTwice(job) || channel.writes.some((other) => hasSameId(other, job))) return true;
     // while many nodes are away, a lease may be lost before it ends
     if (finishedAt > repeat.at) return this.#timeline.isDivided(askedAt, repeat.at);
+    if (this.#mayBeAtFormerHolder(job, finishedAt, repeat)) return true;
     return this.#wasOnBothSides(job, [...earlier, repeat]) || this.#mayMissAcknowledgement(finishedAt, repeat);
   }
 
@@ -62,6 +65,15 @@ export class JobRepeats {
         during.some(({ node }) => node === undefined || nodes.includes(node) === isCutOff);
       return during.length > 1 && hasSide(true) && hasSide(false);
     });
+  }
+
+  /** docs/design/faults.md: the job's slot may have moved while it was open, and the former holder serves it while the others are away. */
+  #mayBeAtFormerHolder(job: Write, finishedAt: number, { at, lease }: ReaderEvent): boolean {
+    if (this.#settings.nodes <= this.#settings.copies) return false;
+    const from = Math.max(job.calledAt, at - FORMER_HOLDER_MS);
+    const movesSlots = (outage: Outage): boolean =>
+      outage.from <= finishedAt && outage.to >= from && !this.#timeline.isDivided(outage.from, outage.from);
+    return this.#timeline.isDivided(lease?.askedAt ?? at, at) && this.#history.outages.some(movesSlots);
   }
 
   /**

@@ -720,6 +720,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     job().works(2, 4.9, 'c').splits(5, 30).works(40, 41, 'c'),
   ],
   [
+    'a finished job runs again in a partition, unless its slot may have moved while it was open',
+    'delivered-once',
+    job().works(2, 3, 'c').away(4, 6, 'e', 'down').splits(20, 50).works(40, 41, 'a'),
+    job().away(1.5, 6, 'e', 'down').works(8, 9, 'c').splits(20, 50).works(40, 41, 'a'),
+  ],
+  [
     'a job that one side of a partition has finished runs again, unless the other side has handed it out too',
     'delivered-once',
     job().splits(1.5, 30).works(10, 11, 'c').works(31, 32, 'd'),
