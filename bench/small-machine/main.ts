@@ -116,8 +116,9 @@ async function call<T>(url: string, method = 'GET', body?: object): Promise<T> {
   return (await response.json()) as T;
 }
 
+/** A group that refuses would make the apps wait, and they are to offer twice what fits. */
 function createGroup(url: string): Promise<unknown> {
-  return call(`${url}/halod/v1/groups/jobs`, 'PUT', { match: 'job:*' });
+  return call(`${url}/halod/v1/groups/jobs`, 'PUT', { match: 'job:*', whenFull: 'drop' });
 }
 
 /** Each has a channel of its own, so that they share no buffers. Half of them use WebSocket, and half server-sent events. */

@@ -146,7 +146,7 @@ test('a failed node raises an alert even after the table has forgotten it, until
 
 test('a full memory raises the alert for eviction, and the one for lost work only if a group loses some', async (t) => {
   const node = await startNode(t, { ...SINGLE, historyMemory: 16 * MiB });
-  const worker = node.consume('billing', { match: 'order:*' }, () => {});
+  const worker = node.consume('billing', { match: 'order:*' }, () => {}, { whenFull: 'drop' });
   await worker.ready();
   await worker.close();
   const flood = async (prefix: string): Promise<string[]> => {
