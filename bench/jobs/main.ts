@@ -10,7 +10,7 @@ import { freePort, startServer, temporaryDirectory } from '../harness/servers.js
 import { median, printedRuns } from '../harness/stats.js';
 import { halod } from '../peers/halod.js';
 import { packageVersions, redisVersion } from '../peers/system.js';
-import type { QueueApp, QueueServers } from './queue.js';
+import type { QueueApp, ServersUnderTest } from './queue.js';
 
 const WARM_UP_JOBS = 10_000;
 
@@ -55,7 +55,7 @@ const LOADS: readonly Load[] = [
   },
 ];
 
-async function startSide(address: QueueServers, servers: readonly { readonly pid: number }[]): Promise<Side> {
+async function startSide(address: ServersUnderTest, servers: readonly { readonly pid: number }[]): Promise<Side> {
   const startApp = () => startRemote<QueueApp>(new URL('queue.js', import.meta.url), address);
   const apps = await Promise.all([startApp(), startApp()]);
   const [{ object: producer }, { object: worker }] = apps;

@@ -8,7 +8,7 @@ const JOB = { text: 'x'.repeat(100) };
 /** halod's default. */
 const CONCURRENCY = 100;
 
-export type QueueServers = { readonly urls: readonly string[] } | { readonly redisPort: number };
+export type ServersUnderTest = { readonly urls: readonly string[] } | { readonly redisPort: number };
 
 interface Library {
   add(): Promise<unknown>;
@@ -49,7 +49,7 @@ export class QueueApp {
   #done = 0;
   #onDone = (): void => {};
 
-  constructor(address: QueueServers) {
+  constructor(address: ServersUnderTest) {
     this.#library = 'urls' in address ? halodAt(address.urls) : bullmqAt(address.redisPort);
   }
 
@@ -89,4 +89,4 @@ export class QueueApp {
   }
 }
 
-exposeToParent((address: QueueServers) => new QueueApp(address));
+exposeToParent((address: ServersUnderTest) => new QueueApp(address));
