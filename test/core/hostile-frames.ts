@@ -6,6 +6,7 @@
 import type { Core } from '../../lib/core/core.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import type { NodeId } from '../../lib/wire/ids.js';
+import { encodeHolds } from '../../lib/wire/peer/holds.js';
 import { encodeMembership } from '../../lib/wire/peer/membership.js';
 import { encodePattern } from '../../lib/wire/peer/patterns.js';
 import { decodeFrame } from '../../lib/wire/peer/peer-frame.js';
@@ -60,6 +61,10 @@ function rareFrames(target: NodeId): Uint8Array[] {
     encodeSurvey({ type: 'survey-answer', req: 1, channels: [['room:1', 2]] }),
     encodeSurvey({ type: 'inspect', req: 1, question: '["trend",0]' }),
     encodeSurvey({ type: 'report', req: 1, report: '{}' }),
+    encodeHolds({ type: 'hold-stored', req: 1 }),
+    encodeHolds({ type: 'holds-full', groups: ['group1'] }),
+    encodePattern({ type: 'old-group-request', req: 1 }),
+    encodePattern({ type: 'group-return', req: 1, iteration: '1', group: 'group1', receipt: 'AAAAAAAA', count: 1 }),
     encodePattern({ type: 'pattern-close', stream: 1 }),
     encodePattern({
       type: 'pattern-relay',
