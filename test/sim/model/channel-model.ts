@@ -183,7 +183,9 @@ export class ChannelModel {
     if (mayBeUnseen && mayBeCrowdedOut && removal.kind !== 'clear') return true;
     const rememberedMs = removal.kind === 'clear' ? CHANNEL_KEPT_MS : TOMBSTONE_MS;
     const isOver = at - set.calledAt >= rememberedMs;
-    return mayBeUnseen && isOver && this.#timeline.hasOutageOf(rememberedMs, calledAt, returnedAt);
+    // a node keeps an open job that its peers have seen and no longer have, because they may have evicted it
+    const mayBeKept = mayBeUnseen || set.kind !== 'set';
+    return mayBeKept && isOver && this.#timeline.hasOutageOf(rememberedMs, calledAt, returnedAt);
   }
 
   /** Retention cannot have removed the write by this time. */

@@ -240,6 +240,11 @@ const removedInOutage = () =>
     .set(1, 'x')
     .write(20, 'remove', 'r', { key: 'key' })
     .away(1, 8 * DAY, 'a');
+const clearedInOutage = () =>
+  cleared()
+    .away(1.5, 2 * DAY, 'a')
+    .read(3 * DAY, 'history', 'x')
+    .reader(1);
 const disputedThen = (key: string) =>
   story()
     .keeps({ bytes: 4_500 })
@@ -559,6 +564,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'newest-value',
     removedInOutage().read(30, 'state', 'x'),
     removedInOutage().read(9 * DAY, 'state', 'x'),
+  ],
+  [
+    'a cleared message is back, unless it is a job and a node has been away for a day',
+    'gone-is-gone',
+    clearedInOutage().by('pattern'),
+    clearedInOutage().by('group'),
   ],
   [
     'a removed key is back although the removals of that time have fitted into their memory',
