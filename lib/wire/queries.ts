@@ -38,7 +38,7 @@ export interface History<T = unknown> {
   readonly deleted?: readonly ListedDeletion[];
   /** The edits between `after` and `position`, if there are any. Each names its message in `replaces`. */
   readonly edited?: readonly WireMessage<T>[];
-  /** Present if you asked with `after: 'state'`, and another page of keys follows. */
+  /** Present if you asked for the state or for recent messages, and another page follows. */
   readonly more?: true;
 }
 

@@ -90,7 +90,7 @@ const MESSAGES = {
   'feed-position': [49, { ...stream, position }],
   /** The sender does not own the channel, or cannot read it yet, so ask again. */
   'feed-end': [50, stream],
-  /** `after` as in after.ts, or '' for the latest messages. `now` means `waitedMs` ago. `isEdited` asks for messages with their edits applied. */
+  /** `after` as in after.ts, or '' for the latest messages. `now` means `waitedMs` ago, and `start` no earlier than that. `isEdited` asks for messages with their edits applied. */
   read: [51, { req: uint, channel, after: positionOrState, limit: uint, waitedMs: optional(uint), isEdited: flag }],
   /** A `ReadResult` (core/delivery/history). If `owner` is false, the sender cannot answer for the channel now, so ask again. */
   'read-answer': [

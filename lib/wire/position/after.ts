@@ -1,7 +1,8 @@
 /**
  * Where a reader starts, as text: `now`, after all existing messages; `start`, at the oldest message kept; `last-50`, at the
  * newest fifty; or a position, after which it continues. For history there is also `before-<position>`, to read backwards,
- * and `state` or `state-<version>`, to read the values of the channel's keys, or those after this version.
+ * `recent-1500`, to read what was published in the last 1,500 ms, and `state` or `state-<version>`, to read the values of the
+ * channel's keys, or those after this version.
  */
 import { HalodError } from '../../base/errors.js';
 import type { HistoryOptions } from '../queries.js';
@@ -10,6 +11,7 @@ import { type Position, parsePosition } from './position.js';
 export type StartWord = 'now' | 'start' | `last-${number}`;
 
 const LAST = /^last-([1-9]\d{0,6})$/;
+const RECENT = /^recent-([1-9]\d{0,12})$/;
 const BEFORE = 'before-';
 /** A version has 19 printable characters. */
 const STATE = /^state(?:-([\x21-\x7e]{19}))?$/;
@@ -47,6 +49,12 @@ export function historyPlace({ after, before }: Pick<HistoryOptions, 'after' | '
 /** The position in a `before-<position>` from `historyPlace`; null if `text` is something else. */
 export function parseBefore(text: string): string | null {
   return text.startsWith(BEFORE) ? text.slice(BEFORE.length) : null;
+}
+
+/** The milliseconds in `recent-1500`; null if `text` is something else. */
+export function parseRecent(text: string): number | null {
+  const match = RECENT.exec(text);
+  return match && Number(match[1]);
 }
 
 /** The version in a `state-<version>`; '' for `state`, and null if `text` is something else. */

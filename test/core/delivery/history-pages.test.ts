@@ -46,6 +46,38 @@ function clusterWithNewOwner(t: ExecutionContext): TestCluster {
   return cluster;
 }
 
+test('recent messages are complete on every node, also those that an earlier owner has stamped', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  publishAll(t, cluster, ['old']);
+  cluster.run(10_000);
+  const since = cluster.now;
+  publishAll(t, cluster, [1, 2]);
+  const { owner } = cluster.nodes[0]!.core.locate(ROOM);
+  cluster.kill(cluster.nodes.find(({ core }) => core.id === owner.id)!);
+  cluster.runUntil(() => cluster.agreed(2), 10_000);
+  publishAll(t, cluster, [3]);
+  for (const node of cluster.nodes.filter(({ alive }) => alive)) {
+    const place = `recent-${Math.ceil(cluster.now - since)}`;
+    const page = historyOf(cluster, node, place, 100);
+    t.deepEqual([valuesOf(page), page.gap, page.hasMore], [[1, 2, 3], false, false]);
+    t.true(historyOf(cluster, node, place, 2).hasMore);
+  }
+});
+
+test('recent messages have a gap if some were removed, or the time reaches back before the start of the node', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1, { channels: { history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 } } });
+  const hasGap = (ms: number): boolean => historyOf(cluster, cluster.nodes[0]!, `recent-${ms}`, 100).gap;
+  cluster.run(5_000);
+  t.deepEqual([hasGap(3_000), hasGap(60_000)], [false, true]);
+  publishAll(t, cluster, [1, 2]);
+  cluster.run(2_000);
+  t.true(hasGap(3_000));
+  cluster.run(3_000);
+  t.false(hasGap(3_000));
+});
+
 test('a reader of the newest messages gets them in order and then the new ones, on every node', (t) => {
   const cluster = clusterWithNewOwner(t);
   const readers = cluster.nodes

@@ -42,7 +42,8 @@ export interface HistoryResult {
   /** Messages may be missing that no node can deliver any more. */
   readonly gap: boolean;
   readonly gapReason?: GapReason | undefined;
-  /** The entries are a page of the channel's state, and `hasMore` says whether another follows. */
+  /** The entries are a page of the channel's state. */
   readonly isState?: boolean;
+  /** Another page follows. Only queries for the state and for recent messages set it. */
   readonly hasMore?: boolean;
 }

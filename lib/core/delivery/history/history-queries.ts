@@ -8,7 +8,7 @@ import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
 import type { RoutingMessage } from '../../../wire/peer/routing.js';
-import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
+import { parseAfter, parseBefore, parseRecent, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
 import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
 import { assert } from '../../runtime/errors.js';
@@ -49,6 +49,8 @@ interface HistoryQuery extends Required<QueryOptions> {
   readonly channel: string;
   /** Where the next read begins: at first the query's `after`, then a position. */
   cursor: string;
+  /** With `recent-`: the time from which messages are wanted. The first read then asks for `start`, but no earlier. */
+  readonly since: number | null;
   readonly limit: number;
   /** Entries so far, because one answer may need several reads. */
   readonly entries: Entry[];
@@ -96,11 +98,13 @@ export class HistoryQueries {
     { mayContinue = () => true, isCatchingUp = false }: QueryOptions = {},
   ): void {
     if (this.#queries.size >= QUERIES_IN_FLIGHT_MAX) return answer(failure(plainError('overloaded')));
+    const recentMs = parseRecent(after);
     // throws here if `after` is malformed, because the owner would close the link over which such a read came
-    checkAfter(after);
+    if (recentMs === null) checkAfter(after);
     const query: HistoryQuery = {
       channel,
-      cursor: after,
+      cursor: recentMs === null ? after : 'start',
+      since: recentMs === null ? null : now - recentMs,
       limit,
       entries: [],
       bytes: 0,
@@ -169,7 +173,7 @@ export class HistoryQueries {
     const owner = this.#parts.placement.ownerOf(slot);
     // no owner, or this node is still taking over the slot
     if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
-    readRemotely(this.#parts, owner, query.channel, nextRead(query), (result) => {
+    readRemotely(this.#parts, owner, query.channel, nextRead(query, now), (result) => {
       if (!this.#queries.has(query)) return;
       const endedAt = this.#parts.slices.now;
       this.#addResult(query, result, endedAt);
@@ -180,7 +184,7 @@ export class HistoryQueries {
   #readHere(query: HistoryQuery, now: number, hasTimedOut: boolean): void {
     if (!query.mayContinue()) return this.#end(query, TOO_MANY);
     while (this.#mayReadOn(query)) {
-      const result = this.#read(query.channel, nextRead(query), now, hasTimedOut);
+      const result = this.#read(query.channel, nextRead(query, now), now, hasTimedOut);
       if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
         return this.#end(query, TOO_FEW_NODES);
       this.#addResult(query, result, now);
@@ -231,7 +235,7 @@ export class HistoryQueries {
     const hasMore = !read.complete && read.notYet === null;
     if (hasMore && !isStuck && !isFull) return;
     const value = { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined };
-    this.#end(query, { ok: true, value });
+    this.#end(query, { ok: true, value: query.since === null ? value : { ...value, hasMore } });
   }
 
   /** For `LATEST`, and for `now`, which reads no messages, the result's position is the head of the channel. */
@@ -273,6 +277,7 @@ function retryLater(query: HistoryQuery, now: number): void {
   query.retry.setAt(now + query.retryPauseMs);
 }
 
-function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): WireRequest {
-  return { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
+function nextRead({ cursor, since, limit, entries, isCatchingUp }: HistoryQuery, now: number): WireRequest {
+  const read = { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
+  return since !== null && cursor === 'start' ? { ...read, waitedMs: Math.ceil(now - since) } : read;
 }

@@ -55,8 +55,10 @@ export class LocalReads {
   readonly #store: ChannelStore;
   readonly #lostLogs: LostLogs;
   readonly #clock: Pick<ClusterClock, 'at'>;
+  readonly #startedAt: number;
 
-  constructor(channels: ReadableChannels, lostLogs: LostLogs, clock: Pick<ClusterClock, 'at'>) {
+  constructor(channels: ReadableChannels, lostLogs: LostLogs, clock: Pick<ClusterClock, 'at'>, now: number) {
+    this.#startedAt = now;
     this.#channels = channels;
     this.#store = channels.store;
     this.#clock = clock;
@@ -134,6 +136,7 @@ export class LocalReads {
   read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult {
     if (!this.#channels.isReadable(name) || !this.hasLease(now)) return UNREADABLE;
     if (typeof after === 'string' && after !== 'start') return this.#resolveStartWord(name, after, waitedMs, now);
+    if (after === 'start' && waitedMs > 0) return this.#resolveRecent(name, waitedMs, now);
     const [channel, slot] = [this.#store.channel(name), this.#slotOf(name)];
     const from = after === 'start' ? EMPTY_POSITION : after;
     const { position, unavailable, search } = this.#lostLogs.check(name, slot, from, now);
@@ -175,6 +178,22 @@ export class LocalReads {
     if (wasEvicted) this.#skipEvicted(channel, this.#slotOf(name), position);
     const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted });
     return { gap, entries: [], position: withinLimit(position), complete: false, notYet: null };
+  }
+
+  /** The position before the messages of the last `ageMs`, with a gap unless this node is sure to have all of them. */
+  #resolveRecent(name: string, ageMs: number, now: number): ReadResult {
+    const store = this.#store;
+    const channel = store.channel(name);
+    // an earlier owner may have stamped them
+    const since = store.stampAt(now) - (ageMs + CLOCK_SPREAD_MS) * STAMPS_PER_MS;
+    const position = new Map(channel && this.#positionBefore(channel, store.entries.indexOfStamp(channel, since)));
+    const goneUpTo = Math.max(channel?.removedStamp ?? 0, store.evictedUpTo, store.faults.lostUpTo);
+    // before this process began, the cluster may have restarted without its history
+    const knownMs = Math.min(now - this.#startedAt, store.options.emptyChannelTtlMs);
+    const removed = goneUpTo >= since || ageMs > knownMs ? 'age' : null;
+    this.#skipDamage(name, position);
+    const gap = this.#gapAt(name, position, { removed, wantsBeginning: true });
+    return { gap, entries: [], position: withinLimit(shortened(position)), complete: false, notYet: null };
   }
 
   // what is missing

@@ -8,7 +8,7 @@ import type { Gap } from '../../log/append.js';
 export interface ReadRequest {
   readonly after: StartWord | Position;
   readonly limit: number;
-  /** With `after: 'now'`: how long ago the reader asked. It gets what was published since. */
+  /** With `after: 'now'`: how long ago the reader asked. It gets what was published since. With `start`: how far back to read. */
   readonly waitedMs?: number | undefined;
   /** Asks to apply edits, as history does: each message then has the data of its newest edit. */
   readonly isEdited?: boolean | undefined;
