@@ -52,7 +52,7 @@ import { Runtime, startAgeClock } from './runtime.js';
 import { SharedChannel } from './shared-channel.js';
 import { type ByteSocket, openSocket } from './socket.js';
 import type { SocketHost } from './socket-session.js';
-import type { Subscribed, Subscription } from './subscription.js';
+import { type ClientCalls, type Subscribed, Subscription } from './subscription.js';
 import { warnOfTokenError } from './token-source.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
@@ -277,6 +277,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   /**
    * Subscribes to one channel. You can subscribe to a channel several times: each subscription receives every message,
    * but the client reads the channel only once. The type of the data comes from `Register`, or from `D`.
+   * If the client already reads `clientChannels` channels, the subscription emits the error `too-many`.
    * @throws HalodError if the channel or `after` is not valid
    * @example
    * ```ts
@@ -292,6 +293,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   subscribe(channel: string, options?: SubscribeOptions): Subscription;
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
     if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel, options);
+    try {
+      return this.subscribeOrThrow(channel, options);
+    } catch (error) {
+      if ((error as HalodError).code !== 'too-many') throw error;
+      return Subscription.refused(channel, this.#callsFor(channel), error as HalodError);
+    }
+  }
+
+  /** For the hooks, which wait for room. @throws HalodError `too-many`, and what `subscribe` throws @internal */
+  subscribeOrThrow(channel: string, options: SubscribeOptions): Subscription {
     checkChannel(channel);
     hintAtPatterns(channel);
     checkOptions(options, ['after', 'last', 'presence', 'state']);
@@ -302,21 +313,25 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (!shared) {
       const start = isIndependent ? undefined : after;
       this.#runtime.run((now) => this.#core.subscribe(channel, start, membersFor(options.presence, now)));
-      shared = new SharedChannel(channel, {
-        client: this,
-        core: this.#core,
-        stopReading: () => this.#stopReading(channel),
-        setPresence: (state) => this.#setPresence(channel, state),
-        stopPresence: () => this.#runtime.run(() => this.#core.readers.stopPresence(channel)),
-        listensToGaps: () => this.hasListener('gap'),
-        isForApplication: (message) => this.#isForApplication(message),
-        emitGap: (gap) => this.emit('gap', gap),
-        load: (importPart, isWanted) => this.#load(importPart, isWanted),
-        onActive: () => this.#settleReadyWaiters(),
-      });
+      shared = new SharedChannel(channel, this.#callsFor(channel));
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
     return shared.subscribe(after, { isIndependent, wantsState: options.state, usesPresence: !!options.presence });
+  }
+
+  #callsFor(channel: string): ClientCalls {
+    return {
+      client: this,
+      core: this.#core,
+      stopReading: () => this.#stopReading(channel),
+      setPresence: (state) => this.#setPresence(channel, state),
+      stopPresence: () => this.#runtime.run(() => this.#core.readers.stopPresence(channel)),
+      listensToGaps: () => this.hasListener('gap'),
+      isForApplication: (message) => this.#isForApplication(message),
+      emitGap: (gap) => this.emit('gap', gap),
+      load: (importPart, isWanted) => this.#load(importPart, isWanted),
+      onActive: () => this.#settleReadyWaiters(),
+    };
   }
 
   #subscribeToPattern(pattern: ChannelPattern, options: PatternOptions): PatternSubscription {

@@ -10,7 +10,7 @@ import type { MembersChange } from './core/channel-members.js';
 import type { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
-import { type ChannelReader, positionBefore } from './core/reader.js';
+import { ChannelReader, positionBefore } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';
 import type { KeyOptions, PresenceState, PublishOptions } from './options.js';
 
@@ -168,6 +168,19 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     });
     // the application gets the state before the first message
     if (state) this.#dispatcher.suspend();
+  }
+
+  /** A subscription that fails as soon as the application has added its listeners. @internal */
+  static refused(channel: string, calls: ClientCalls, error: Error): Subscription {
+    const parent = {
+      onFull() {},
+      setPresence() {},
+      endSubscription: () => subscription.end(undefined),
+      presence: undefined,
+    };
+    const subscription: Subscription = new Subscription(channel, parent, calls, new ChannelReader(channel, 'now'));
+    queueMicrotask(() => subscription.end(error));
+    return subscription;
   }
 
   /**

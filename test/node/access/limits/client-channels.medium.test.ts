@@ -13,7 +13,9 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     const got = new Set<unknown>();
     for (const channel of CHANNELS)
       client.subscribe(channel, { after: 'start' }).on('message', ({ data }) => got.add(data));
-    t.throws(() => client.subscribe('one more'), { code: 'too-many' });
+    const oneMore = client.subscribe('one more');
+    await t.throwsAsync(oneMore[Symbol.asyncIterator]().next(), { code: 'too-many' });
+    t.true(oneMore.closed);
     await Promise.all(CHANNELS.map((channel) => node.publish(channel, channel)));
     await until(() => got.size === CHANNELS.length);
   });
