@@ -4,13 +4,14 @@
 // as a whole, because a missing name would fail before the provider can say that React is too old
 import * as React from 'react';
 import type { ChannelPattern, Client, Message, PresenceState } from '../client/index.js';
-import { listenToMessages } from '../views/messages.js';
+import { LiveQuery, type LiveUpdatesOptions, queryHashOf } from '../views/queries/live-query.js';
 import { channelView, stateView, streamView } from '../views/requests.js';
 import type { ViewStatus } from '../views/status.js';
 import type { ViewStore } from '../views/view.js';
 import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
 import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
-import { type ChosenChannelsView, ViewedChoice } from '../views/viewed-choice.js';
+import { type ChosenChannelsView, choiceView, connectionView } from '../views/viewed-client.js';
+import { type MessagesOptions, receiverOf, ViewedMessages } from '../views/viewed-messages.js';
 import type { PatternStateView } from '../views/viewed-pattern-state.js';
 import { presenceJson, type SharedPresence, ViewedPresence } from '../views/viewed-presence.js';
 import type { StateView } from '../views/viewed-state.js';
@@ -139,6 +140,8 @@ export function useChannelState(channel: string | ChannelPattern | null): ViewSt
 /**
  * Calls `onMessage` for each new message of a channel or a pattern. That includes messages with a key or with
  * `keep: false`, which `useChannel` leaves out.
+ *
+ * To keep a store of your own current, load its data in `onReset`.
  * @example
  * ```tsx
  * import { useMessages } from 'halod/react';
@@ -154,22 +157,55 @@ export function useChannelState(channel: string | ChannelPattern | null): ViewSt
 export function useMessages<T = unknown, const C extends string | ChannelPattern = string | ChannelPattern>(
   channel: C | null,
   onMessage: (message: Message<ReceivedFrom<C extends string ? { channels: C[] } : C, T>>) => void,
-): void;
+  options?: MessagesOptions,
+): ViewStatus;
 export function useMessages<T = unknown, const C extends string | ChannelPattern = string | ChannelPattern>(
   channel: C,
   onMessage: (message: Message<ReceivedFrom<C extends string ? { channels: C[] } : C, T>>) => void,
-): void;
-export function useMessages(channel: string | ChannelPattern | null, onMessage: (message: Message) => void): void {
-  const channels = useChannels();
-  const latest = React.useRef(onMessage);
-  React.useEffect(() => {
-    latest.current = onMessage;
-  });
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a pattern is a new object in each render
-  React.useEffect(
-    () => listenToMessages(channels, channel, (message) => latest.current(message)),
-    [channels, JSON.stringify(channel)],
-  );
+  options?: MessagesOptions,
+): ViewStatus;
+export function useMessages(
+  channel: string | ChannelPattern | null,
+  onMessage: (message: Message) => void,
+  { onReset }: MessagesOptions = {},
+): ViewStatus {
+  const latest = useLatest({ onMessage, onReset });
+  const start = () =>
+    receiverOf((message) => latest.current.onMessage(message), {
+      onReset: onReset && (() => latest.current.onReset?.()),
+    });
+  return useView((channels) => new ViewedMessages(channels.client, channel, start), [channel, !onReset]);
+}
+
+/**
+ * Keeps a query of TanStack Query equal to your database, from the messages that announce its changes. A reconnect
+ * causes no fetch, unless messages were missed.
+ * @example
+ * ```tsx
+ * import { useQuery, useQueryClient } from '@tanstack/react-query';
+ * import { useLiveUpdates } from 'halod/react';
+ *
+ * export function OpenIssues() {
+ *   const queryKey = ['open issues'];
+ *   const { data } = useQuery({ queryKey, queryFn: async () => (await fetch('/api/issues/count')).text() });
+ *   useLiveUpdates('project:1', { queryClient: useQueryClient(), queryKey });
+ *   return <p>{data}</p>;
+ * }
+ * ```
+ */
+export function useLiveUpdates<
+  T = unknown,
+  const C extends string | ChannelPattern = string | ChannelPattern,
+  Key extends readonly unknown[] = readonly unknown[],
+>(
+  channel: C | null,
+  options: LiveUpdatesOptions<Key, ReceivedFrom<C extends string ? { channels: C[] } : C, T>>,
+): ViewStatus;
+export function useLiveUpdates(channel: string | ChannelPattern | null, options: LiveUpdatesOptions): ViewStatus {
+  const latest = useLatest(options);
+  const start = () => new LiveQuery({ ...options, apply: (data, message) => latest.current.apply?.(data, message) });
+  const request = [channel, queryHashOf(options)];
+  return useView((channels) => new ViewedMessages(channels.client, channel, start), request, options.queryClient);
 }
 
 /**
@@ -217,14 +253,39 @@ export function usePresence<S>(channel: string | null, state?: S): SharedPresenc
  * ```
  */
 export function useChosenChannels(): ChosenChannelsView {
-  return useView((channels) => new ViewedChoice(channels.client), null);
+  return useView((channels) => choiceView(channels.client), null);
+}
+
+/**
+ * Returns the state of the client's connection, for example for a banner. The status is `closed` once the client has
+ * given up, as after a logout.
+ * @example
+ * ```tsx
+ * import { useConnection } from 'halod/react';
+ *
+ * export function Banner() {
+ *   return useConnection().status === 'connecting' && <p role="status">Connecting…</p>;
+ * }
+ * ```
+ */
+export function useConnection(): ViewStatus {
+  return useView((channels) => connectionView(channels.client), null);
+}
+
+/** For callbacks, which are new in each render, and must not start a new subscription. */
+function useLatest<T>(value: T): { readonly current: T } {
+  const latest = React.useRef(value);
+  React.useEffect(() => {
+    latest.current = value;
+  });
+  return latest;
 }
 
 /** The component keeps its view, because the provider forgets it while `<Activity>` hides the component. */
-function useView<Shown>(find: (channels: ViewedChannels) => ViewStore<Shown>, request: unknown): Shown {
+function useView<Shown>(find: (channels: ViewedChannels) => ViewStore<Shown>, request: unknown, owner?: object): Shown {
   const channels = useChannels();
   // biome-ignore lint/correctness/useExhaustiveDependencies: both arguments are new objects in each render
-  const { listen, snapshot, initial } = React.useMemo(() => find(channels), [channels, JSON.stringify(request)]);
+  const { listen, snapshot, initial } = React.useMemo(() => find(channels), [channels, JSON.stringify(request), owner]);
   return React.useSyncExternalStore(listen, snapshot, initial);
 }
 
@@ -234,8 +295,11 @@ function useChannels(): ViewedChannels {
   return channels;
 }
 
+export type { LiveUpdatesOptions } from '../views/queries/live-query.js';
+export type { ViewStatus } from '../views/status.js';
 export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
-export type { ChosenChannelsView } from '../views/viewed-choice.js';
+export type { ChosenChannelsView } from '../views/viewed-client.js';
+export type { MessagesOptions } from '../views/viewed-messages.js';
 export type { PatternStateView } from '../views/viewed-pattern-state.js';
 export type { SharedPresence } from '../views/viewed-presence.js';
 export type { StateView } from '../views/viewed-state.js';

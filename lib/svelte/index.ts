@@ -3,10 +3,13 @@
 import * as svelte from 'svelte';
 import * as stores from 'svelte/store';
 import type { ChannelPattern, Client, Message, PresenceState } from '../client/index.js';
+import type { LiveUpdatesOptions } from '../views/queries/live-query.js';
 import {
   type ReactiveComponent,
   reactiveChannel,
   reactiveChoice,
+  reactiveConnection,
+  reactiveLiveUpdates,
   reactiveMessages,
   reactivePresence,
   reactiveState,
@@ -15,7 +18,8 @@ import {
 import type { ViewStatus } from '../views/status.js';
 import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
 import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
-import type { ChosenChannelsView } from '../views/viewed-choice.js';
+import type { ChosenChannelsView } from '../views/viewed-client.js';
+import type { MessagesOptions } from '../views/viewed-messages.js';
 import type { PatternStateView } from '../views/viewed-pattern-state.js';
 import type { SharedPresence } from '../views/viewed-presence.js';
 import type { StateView } from '../views/viewed-state.js';
@@ -108,6 +112,8 @@ export function useChannelState(channel: MaybeGetter<string | ChannelPattern | n
 
 /**
  * Calls `onMessage` for each new message of a channel or a pattern, including those with a key or with `keep: false`.
+ *
+ * To keep a store of your own current, load its data in `onReset`.
  * @example
  * ```ts
  * import { useMessages } from 'halod/svelte';
@@ -118,8 +124,35 @@ export function useChannelState(channel: MaybeGetter<string | ChannelPattern | n
 export function useMessages<T = unknown, const C extends string | ChannelPattern = string | ChannelPattern>(
   channel: MaybeGetter<C | null | undefined>,
   onMessage: (message: Message<ReceivedFrom<C extends string ? { channels: C[] } : C, T>>) => void,
-): void {
-  reactiveMessages(useComponent(), getterOf(channel), onMessage as (message: Message) => void);
+  options: MessagesOptions = {},
+): ViewStatus {
+  return reactiveMessages(useComponent(), getterOf(channel), onMessage as (message: Message) => void, options);
+}
+
+/**
+ * Keeps a query of TanStack Query equal to your database, from the messages that announce its changes. A reconnect
+ * causes no fetch, unless messages were missed.
+ * @example
+ * ```ts
+ * import { useQueryClient } from '@tanstack/svelte-query';
+ * import { useLiveUpdates } from 'halod/svelte';
+ *
+ * useLiveUpdates('project:1', { queryClient: useQueryClient(), queryKey: ['open issues'] });
+ * ```
+ */
+export function useLiveUpdates<
+  T = unknown,
+  const C extends string | ChannelPattern = string | ChannelPattern,
+  Key extends readonly unknown[] = readonly unknown[],
+>(
+  channel: MaybeGetter<C | null | undefined>,
+  options: MaybeGetter<LiveUpdatesOptions<Key, ReceivedFrom<C extends string ? { channels: C[] } : C, T>>>,
+): ViewStatus;
+export function useLiveUpdates(
+  channel: MaybeGetter<string | ChannelPattern | null | undefined>,
+  options: MaybeGetter<LiveUpdatesOptions>,
+): ViewStatus {
+  return reactiveLiveUpdates(useComponent(), getterOf(channel), getterOf(options));
 }
 
 /**
@@ -150,6 +183,20 @@ export function usePresence<S extends PresenceState | object = PresenceState>(
  */
 export function useChosenChannels(): ChosenChannelsView {
   return reactiveChoice(useComponent());
+}
+
+/**
+ * Returns the state of the client's connection, for example for a banner. The status is `closed` once the client has
+ * given up, as after a logout.
+ * @example
+ * ```ts
+ * import { useConnection } from 'halod/svelte';
+ *
+ * const connection = useConnection();
+ * ```
+ */
+export function useConnection(): ViewStatus {
+  return reactiveConnection(useComponent());
 }
 
 function useChannels(): ViewedChannels {
@@ -191,9 +238,12 @@ function getterOf<T>(argument: MaybeGetter<T>): () => T {
   return typeof argument === 'function' ? (argument as () => T) : () => argument;
 }
 
+export type { LiveUpdatesOptions } from '../views/queries/live-query.js';
+export type { ViewStatus } from '../views/status.js';
 export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
 export type { ProviderOptions } from '../views/viewed-channels.js';
-export type { ChosenChannelsView } from '../views/viewed-choice.js';
+export type { ChosenChannelsView } from '../views/viewed-client.js';
+export type { MessagesOptions } from '../views/viewed-messages.js';
 export type { PatternStateView } from '../views/viewed-pattern-state.js';
 export type { SharedPresence } from '../views/viewed-presence.js';
 export type { StateView } from '../views/viewed-state.js';

@@ -1,12 +1,13 @@
 /** The hooks for libraries such as Vue and Svelte, which run a component's code once, and track what it reads. */
 import type { ChannelPattern, Message, PublishOptions } from '../client/index.js';
-import { listenToMessages } from './messages.js';
+import { LiveQuery, type LiveUpdatesOptions, queryHashOf } from './queries/live-query.js';
 import { channelView, stateView, streamView } from './requests.js';
 import type { ViewStatus } from './status.js';
 import type { ViewStore } from './view.js';
 import type { ChannelView, ViewOptions } from './viewed-channel.js';
 import type { ViewedChannels } from './viewed-channels.js';
-import { type ChosenChannelsView, ViewedChoice } from './viewed-choice.js';
+import { type ChosenChannelsView, choiceView, connectionView } from './viewed-client.js';
+import { type MessagesOptions, receiverOf, ViewedMessages } from './viewed-messages.js';
 import { presenceJson, type SharedPresence, ViewedPresence } from './viewed-presence.js';
 import type { StateView } from './viewed-state.js';
 import type { StreamView } from './viewed-stream.js';
@@ -27,6 +28,8 @@ export interface ReactiveComponent {
 type Stop = (isHidden?: boolean) => void;
 
 type Argument<T> = () => T | null | undefined;
+
+const STATUS = ['status', 'reason', 'error'] as const;
 
 export function reactiveChannel(
   component: ReactiveComponent,
@@ -78,19 +81,39 @@ export function reactivePresence<S>(
 }
 
 export function reactiveChoice(component: ReactiveComponent): ChosenChannelsView {
-  const view = new ViewedChoice(component.channels.client);
+  const view = choiceView(component.channels.client);
   return follow(component, () => view, ['channels', 'status', 'reason', 'error'], []);
+}
+
+export function reactiveConnection(component: ReactiveComponent): ViewStatus {
+  const view = connectionView(component.channels.client);
+  return follow(component, () => view, STATUS, []);
 }
 
 export function reactiveMessages(
   component: ReactiveComponent,
   channel: Argument<string | ChannelPattern>,
   onMessage: (message: Message) => void,
-): void {
-  component.whileShown(
-    () => JSON.stringify(channel() ?? null),
-    (json) => listenToMessages(component.channels, JSON.parse(json), onMessage),
+  options: MessagesOptions,
+): ViewStatus {
+  const receiver = receiverOf(onMessage, options);
+  const view = memo(channel, (name) => new ViewedMessages(component.channels.client, name ?? null, () => receiver));
+  return follow(component, view, STATUS, []);
+}
+
+export function reactiveLiveUpdates(
+  component: ReactiveComponent,
+  channel: Argument<string | ChannelPattern>,
+  options: () => LiveUpdatesOptions,
+): ViewStatus {
+  const apply: LiveUpdatesOptions['apply'] = (data, message) => options().apply?.(data, message);
+  const view = memo(
+    () => [channel() ?? null, queryHashOf(options())] as const,
+    ([name]) => new ViewedMessages(component.channels.client, name, () => new LiveQuery({ ...options(), apply })),
   );
+  // now, so that the query's first fetch is recorded
+  view();
+  return follow(component, view, STATUS, []);
 }
 
 /** Returns the same view as long as the request has the same JSON. */

@@ -12,7 +12,7 @@ export interface ViewStatus {
   readonly status: 'connecting' | 'connected' | 'closed';
   /** Why the hook is not connected, in words for a developer. */
   readonly reason?: string;
-  /** The error, if the channel was refused or has failed. */
+  /** The error, if the channel was refused or has failed, or the hook waits because the client reads too many channels. */
   readonly error?: Error;
 }
 
@@ -59,7 +59,7 @@ export function subscribeWhenPossible(
     } catch (thrown) {
       const error = thrown as HalodError;
       if (error.code !== 'too-many') return report({ status: 'closed', reason: error.message, error });
-      if (timer === undefined) report({ status: 'connecting', reason: error.message });
+      if (timer === undefined) report({ status: 'connecting', reason: error.message, error });
       timer = setTimeout(attempt, RETRY_MS);
     }
   };

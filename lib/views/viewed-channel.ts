@@ -83,7 +83,7 @@ export class ViewedChannel extends View<ChannelView> {
   protected subscribe(after: string | undefined, chosenStart?: string): Subscription {
     const client = this.source.client();
     const firstOptions = { ...this.#options, after: this.#options.after ?? chosenStart };
-    const subscription = client.subscribe(this.channel, after === undefined ? firstOptions : { after });
+    const subscription = client.subscribeOrThrow(this.channel, after === undefined ? firstOptions : { after });
     this.#client = client;
     const onPending = (): void => this.#onChange();
     client.on('pending', onPending);

@@ -1,25 +1,87 @@
-/** The subscription behind one `useMessages` hook. */
+/** The store behind a hook that passes messages on to the app's own store, and shows only its status. */
 import type { ChannelPattern, Client, Message, Subscription } from '../client/index.js';
-import { subscribeWhenPossible } from './status.js';
-import type { ViewedChannels } from './viewed-channels.js';
+import { RenderBatch } from './render-batch.js';
+import { CONNECTED, NO_CHANNEL, STARTING, subscribeWhenPossible, type ViewStatus, watchStatus } from './status.js';
+import { ignore } from './view.js';
 
-/** Calls `onMessage` until the returned function is called. */
-export function listenToMessages(
-  channels: ViewedChannels,
-  channel: string | ChannelPattern | null,
-  onMessage: (message: Message) => void,
-): () => void {
-  if (channel === null) return () => {};
-  let subscription: Subscription | undefined;
-  const subscribe = (after?: string): [Client, Subscription] => {
-    const client = channels.client();
-    // the cast is safe because a pattern's subscription also has `on` and `close`
-    subscription = client.subscribe(channel as string, { after });
-    return [client, subscription.on('message', onMessage)];
+/** The options of `useMessages`. */
+export interface MessagesOptions {
+  /**
+   * Load your data in this function. It is called once the hook has subscribed, and again whenever the hook has missed
+   * messages. An ordinary reconnect misses none.
+   */
+  readonly onReset?: (() => void) | undefined;
+}
+
+/** Gets the messages for as long as the component is shown. */
+export interface MessageReceiver {
+  /** Called for the first subscription, and for each one that replaces a refused one. */
+  attach(subscription: Subscription, client: Client): void;
+  stop?(): void;
+}
+
+export function receiverOf(onMessage: (message: Message) => void, { onReset }: MessagesOptions): MessageReceiver {
+  return {
+    attach(subscription) {
+      subscription.on('message', onMessage);
+      // without a listener, the subscription warns of a gap
+      if (onReset) subscription.once('subscribed', () => onReset()).on('gap', () => onReset());
+    },
   };
-  const stopTrying = subscribeWhenPossible(subscribe, ({ reason }) => console.warn('halod: %s', reason));
-  return () => {
-    stopTrying();
-    subscription?.close();
+}
+
+export class ViewedMessages {
+  readonly #connect: () => Client;
+  readonly #channel: string | ChannelPattern | null;
+  readonly #startReceiver: () => MessageReceiver;
+  #shown: ViewStatus;
+
+  constructor(connect: () => Client, channel: string | ChannelPattern | null, startReceiver: () => MessageReceiver) {
+    this.#connect = connect;
+    this.#channel = channel;
+    this.#startReceiver = startReceiver;
+    this.#shown = this.initial();
+  }
+
+  readonly initial = (): ViewStatus => (this.#channel === null ? NO_CHANNEL : STARTING);
+
+  readonly snapshot = (): ViewStatus => this.#shown;
+
+  readonly listen = (listener: () => void): (() => void) => {
+    const channel = this.#channel;
+    if (channel === null) return ignore;
+    let subscription: Subscription | undefined;
+    let isMounted = true;
+    let newest = STARTING;
+    const batch = new RenderBatch(() => {
+      if (!isMounted || (newest.status === this.#shown.status && newest.reason === this.#shown.reason)) return;
+      this.#shown = newest;
+      listener();
+    });
+    const report = (status: ViewStatus): void => {
+      newest = status;
+      batch.renderSoon();
+    };
+    const receiver = this.#startReceiver();
+    const stopTrying = subscribeWhenPossible((after) => {
+      const client = this.#connect();
+      // the cast is safe because a pattern's subscription has the same events
+      subscription =
+        typeof channel === 'string'
+          ? client.subscribeOrThrow(channel, { after })
+          : (client.subscribe(channel) as unknown as Subscription);
+      report(STARTING);
+      subscription.on('subscribed', () => report(CONNECTED));
+      watchStatus(client, subscription, report);
+      receiver.attach(subscription, client);
+      return [client, subscription];
+    }, report);
+    return () => {
+      isMounted = false;
+      this.#shown = STARTING;
+      stopTrying();
+      receiver.stop?.();
+      subscription?.close();
+    };
   };
 }

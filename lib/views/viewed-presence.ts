@@ -70,7 +70,7 @@ export class ViewedPresence {
     };
     const stopTrying = subscribeWhenPossible(() => {
       this.#client = this.#connect();
-      const subscription = this.#client.subscribe(channel, { presence: true });
+      const subscription = this.#client.subscribeOrThrow(channel, { presence: true });
       this.#subscription = subscription
         .on('presence', (newest) => {
           if (!subscription.closed) present = newest;

@@ -32,7 +32,7 @@ export class ViewedState extends View<StateView> {
 
   protected subscribe(): Subscription {
     this.#versions = undefined;
-    const subscription = this.source.client().subscribe(this.channel, { state: true });
+    const subscription = this.source.client().subscribeOrThrow(this.channel, { state: true });
     // a gap needs no handling, because the subscription then loads the state again
     return subscription
       .on('state', (values) => {

@@ -59,7 +59,7 @@ export class ViewedStream extends View<StreamView> {
   }
 
   protected subscribe(after = 'start'): Subscription {
-    const subscription = this.source.client().subscribe(this.channel, { after });
+    const subscription = this.source.client().subscribeOrThrow(this.channel, { after });
     const change = (apply: () => void): void => {
       apply();
       this.#joinChunks();

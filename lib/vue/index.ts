@@ -3,10 +3,13 @@ import type { ComputedRef, DefineComponent, InjectionKey, MaybeRefOrGetter } fro
 // as a whole, because a missing name would fail before this module can say that Vue is too old
 import * as Vue from 'vue';
 import type { ChannelPattern, Client, Message, PresenceState } from '../client/index.js';
+import type { LiveUpdatesOptions } from '../views/queries/live-query.js';
 import {
   type ReactiveComponent,
   reactiveChannel,
   reactiveChoice,
+  reactiveConnection,
+  reactiveLiveUpdates,
   reactiveMessages,
   reactivePresence,
   reactiveState,
@@ -15,7 +18,8 @@ import {
 import type { ViewStatus } from '../views/status.js';
 import type { ChannelView, ViewOptions } from '../views/viewed-channel.js';
 import { type ProviderOptions, ViewedChannels } from '../views/viewed-channels.js';
-import type { ChosenChannelsView } from '../views/viewed-choice.js';
+import type { ChosenChannelsView } from '../views/viewed-client.js';
+import type { MessagesOptions } from '../views/viewed-messages.js';
 import type { PatternStateView } from '../views/viewed-pattern-state.js';
 import type { SharedPresence } from '../views/viewed-presence.js';
 import type { StateView } from '../views/viewed-state.js';
@@ -142,6 +146,8 @@ export function useChannelState(
 
 /**
  * Calls `onMessage` for each new message of a channel or a pattern, including those with a key or with `keep: false`.
+ *
+ * To keep a store of your own current, load its data in `onReset`.
  * @example
  * ```ts
  * import { useMessages } from 'halod/vue';
@@ -152,8 +158,45 @@ export function useChannelState(
 export function useMessages<T = unknown, const C extends string | ChannelPattern = string | ChannelPattern>(
   channel: MaybeRefOrGetter<C | null | undefined>,
   onMessage: (message: Message<ReceivedFrom<C extends string ? { channels: C[] } : C, T>>) => void,
-): void {
-  reactiveMessages(useComponent(), getterOf(channel), onMessage as (message: Message) => void);
+  options: MessagesOptions = {},
+): ViewRefs<ViewStatus> {
+  return refsOf(reactiveMessages(useComponent(), getterOf(channel), onMessage as (message: Message) => void, options));
+}
+
+/**
+ * Keeps a query of TanStack Query equal to your database, from the messages that announce its changes. A reconnect
+ * causes no fetch, unless messages were missed.
+ * @example
+ * ```ts
+ * import { useQueryClient } from '@tanstack/vue-query';
+ * import { useLiveUpdates } from 'halod/vue';
+ *
+ * useLiveUpdates('project:1', { queryClient: useQueryClient(), queryKey: ['open issues'] });
+ * ```
+ */
+export function useLiveUpdates<
+  T = unknown,
+  const C extends string | ChannelPattern = string | ChannelPattern,
+  Key extends readonly unknown[] = readonly unknown[],
+>(
+  channel: MaybeRefOrGetter<C | null | undefined>,
+  options: MaybeRefOrGetter<
+    Omit<LiveUpdatesOptions<Key, ReceivedFrom<C extends string ? { channels: C[] } : C, T>>, 'queryKey'> & {
+      readonly queryKey: MaybeRefOrGetter<Key>;
+    }
+  >,
+): ViewRefs<ViewStatus>;
+export function useLiveUpdates(
+  channel: MaybeRefOrGetter<string | ChannelPattern | null | undefined>,
+  options: MaybeRefOrGetter<WithKeyRef>,
+): ViewRefs<ViewStatus> {
+  return refsOf(
+    reactiveLiveUpdates(
+      useComponent(),
+      getterOf(channel),
+      getterOf(() => withPlainKey(Vue.toValue(options))),
+    ),
+  );
 }
 
 /**
@@ -184,6 +227,20 @@ export function usePresence<S extends PresenceState | object = PresenceState>(
  */
 export function useChosenChannels(): ViewRefs<ChosenChannelsView> {
   return refsOf(reactiveChoice(useComponent()));
+}
+
+/**
+ * Returns the state of the client's connection, for example for a banner. The status is `closed` once the client has
+ * given up, as after a logout.
+ * @example
+ * ```ts
+ * import { useConnection } from 'halod/vue';
+ *
+ * const connection = useConnection();
+ * ```
+ */
+export function useConnection(): ViewRefs<ViewStatus> {
+  return refsOf(reactiveConnection(useComponent()));
 }
 
 function useChannels(): ViewedChannels {
@@ -243,6 +300,19 @@ function isCurrentPage(page: Vue.ComponentInternalInstance): boolean {
   return (subTree.suspense?.pendingBranch ?? subTree.suspense?.activeBranch ?? subTree).component === page;
 }
 
+type WithKeyRef = Omit<LiveUpdatesOptions, 'queryKey'> & { readonly queryKey: MaybeRefOrGetter<readonly unknown[]> };
+
+/** TanStack Query for Vue allows refs and getters anywhere in a key. */
+function withPlainKey(options: WithKeyRef): LiveUpdatesOptions {
+  const unwrap = (part: unknown): unknown => {
+    const value = Vue.toValue(part);
+    if (Array.isArray(value)) return value.map(unwrap);
+    if (!value || Object.getPrototypeOf(value) !== Object.prototype) return value;
+    return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, unwrap(member)]));
+  };
+  return { ...options, queryKey: unwrap(options.queryKey) as unknown[] };
+}
+
 function selfAndAncestors(): Vue.ComponentInternalInstance[] {
   const instances = [];
   for (let each = Vue.getCurrentInstance(); each; each = each.parent) instances.push(each);
@@ -256,9 +326,12 @@ function refsOf<T extends object>(view: T): ViewRefs<T> {
   ) as ViewRefs<T>;
 }
 
+export type { LiveUpdatesOptions } from '../views/queries/live-query.js';
+export type { ViewStatus } from '../views/status.js';
 export type { ChannelView, ShownMessage, ViewOptions } from '../views/viewed-channel.js';
 export type { ProviderOptions } from '../views/viewed-channels.js';
-export type { ChosenChannelsView } from '../views/viewed-choice.js';
+export type { ChosenChannelsView } from '../views/viewed-client.js';
+export type { MessagesOptions } from '../views/viewed-messages.js';
 export type { PatternStateView } from '../views/viewed-pattern-state.js';
 export type { SharedPresence } from '../views/viewed-presence.js';
 export type { StateView } from '../views/viewed-state.js';

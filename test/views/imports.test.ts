@@ -7,14 +7,16 @@ import { ROOT } from '../architecture/sources.js';
 
 const PROVIDERS = { react: 'HalodProvider', vue: 'HalodProvider', svelte: 'provideHalod' };
 
-/** The modules of lib/views that only this hook needs. */
+/** The modules of lib/views that only some hooks need. */
 const MODULES: Record<string, readonly string[]> = {
   useChannel: ['viewed-channel'],
   useChannelState: ['state-versions', 'viewed-pattern-state', 'viewed-state'],
   useStream: ['viewed-stream'],
   usePresence: ['viewed-presence'],
-  useMessages: ['messages'],
-  useChosenChannels: ['viewed-choice'],
+  useMessages: ['viewed-messages'],
+  useLiveUpdates: ['viewed-messages', 'queries/fetch-times', 'queries/live-query'],
+  useChosenChannels: ['viewed-client'],
+  useConnection: ['viewed-client'],
 };
 
 async function bundle(contents: string, external = Object.keys(PROVIDERS)) {
@@ -46,7 +48,7 @@ test('the client alone loads no binding, and nothing else of the package', async
 
 for (const [library, provider] of Object.entries(PROVIDERS)) {
   test(`a hook of halod/${library} loads no other hook, binding or library`, async (t) => {
-    const ofHooks = Object.values(MODULES).flat();
+    const ofHooks = [...new Set(Object.values(MODULES).flat())];
     for (const [hook, own] of Object.entries(MODULES)) {
       const { libraries, modules } = await bundle(`export { ${provider}, ${hook} } from 'halod/${library}';`);
       t.deepEqual(libraries, [library]);

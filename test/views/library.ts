@@ -29,9 +29,11 @@ export interface HookCall {
     | 'usePresence'
     | 'useMessages'
     | 'useChosenChannels'
+    | 'useConnection'
     | 'useClient';
   readonly channel?: unknown;
   readonly second?: unknown;
+  readonly third?: unknown;
   text(result: HookResult): string;
   /** For `useChosenChannels`: the components that it renders for each channel. */
   each?(channel: string): readonly HookCall[];
@@ -59,4 +61,4 @@ export function childrenOf({ each }: HookCall, result: HookResult): [string, Hoo
   return (result.channels ?? []).flatMap(each).map((call) => [call.hook + call.channel, call]);
 }
 
-export type AnyHook = (channel: unknown, second: unknown) => HookResult;
+export type AnyHook = (channel: unknown, second: unknown, third: unknown) => HookResult;

@@ -7,7 +7,7 @@ import * as hooks from '../../lib/react/index.js';
 import { type AnyHook, childrenOf, type HookCall, type PageContent, type UiLibrary } from './library.js';
 
 function Call(call: HookCall): ReactNode {
-  const result = (Reflect.get(hooks, call.hook) as AnyHook)(call.channel, call.second);
+  const result = (Reflect.get(hooks, call.hook) as AnyHook)(call.channel, call.second, call.third);
   const children = childrenOf(call, result).map(([key, child]) => h(Call, { key, ...child }));
   return h(Fragment, null, h('p', null, call.text(result)), children);
 }

@@ -3,8 +3,9 @@ import './library.js';
 import { mock } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { connect, type Message } from '../../lib/client/index.js';
+import { connect, type HalodError, type Message } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
+import { Relay } from '../connectors/relay.js';
 import { until } from '../node/running.js';
 import type { HookCall, HookResult, PageContent, UiLibrary } from './library.js';
 
@@ -17,14 +18,14 @@ let result: HookResult;
 let rendered: string[] = [];
 
 function component(hook: HookCall['hook'], textOf: (result: HookResult) => string) {
-  return (channel?: unknown, second?: unknown): HookCall => {
+  return (channel?: unknown, second?: unknown, third?: unknown): HookCall => {
     const text = (newest: HookResult): string => {
       result = newest;
       const shown = textOf(newest).trim();
       rendered.push(`${channel}: ${shown}`);
       return shown;
     };
-    return { hook, channel, second, text };
+    return { hook, channel, second, third, text };
   };
 }
 
@@ -38,6 +39,8 @@ const people = component(
     `[${members.map(({ user, state = {} }) => user + Object.values(state))}] ${error ? 'error' : ''}`,
 );
 const listener = component('useMessages', () => 'listening');
+const store = component('useMessages', ({ status, error }) => `${status} ${(error as HalodError)?.code ?? ''}`);
+const banner = component('useConnection', ({ status }) => status);
 const chosen = component('useChosenChannels', ({ status, channels }) => `${status} ${channels ?? 'unknown'}`);
 const name = component('useClient', ({ user, publish }) => `${user} ${typeof publish}`);
 
@@ -340,6 +343,40 @@ const SITUATIONS: Record<string, (t: ExecutionContext, open: Open, library: UiLi
     await page.node.disconnect('alice');
     await page.shows('closed a,b');
     t.like(result.error, { code: 'forbidden' });
+  },
+
+  async 'a store of the app is reset at first and after a gap, but not after a reconnect'(t, open) {
+    const events: unknown[] = [];
+    let isOffline = false;
+    const authenticate = () => until(() => !isOffline, 'the network').then(() => ({ user: 'bob' }));
+    const page = await open([], { history: 2, authenticate });
+    const { port } = new URL(page.node.url);
+    const network = await Relay.start(t, Number(port));
+    const call = store('a', ({ data }: Message) => events.push(data), { onReset: () => events.push('reset') });
+    const options = { url: page.node.url.replace(port, String(network.port)) };
+    await page.change({ login: 'bob', options, calls: [banner(), call, store('secret', () => {})] });
+    await page.shows('connected / connected / closed forbidden');
+    for (const missed of [[1], [2, 3, 4]]) {
+      isOffline = true;
+      network.cut();
+      await page.shows('connecting / connecting / closed forbidden');
+      for (const n of missed) await page.node.publish('a', n);
+      isOffline = false;
+      await page.shows('connected / connected / closed forbidden');
+      await until(() => events.includes(missed.at(-1)), 'the messages');
+    }
+    t.deepEqual(events, ['reset', 1, 'reset', 3, 4]);
+    await page.node.disconnect('bob');
+    await page.shows('closed / closed forbidden / closed forbidden');
+  },
+
+  async 'a hook over the limit of channels reports that, and waits for room'(_, open) {
+    const page = await open([], { clientChannels: 1 });
+    const calls = [store('a', () => {}), store('b', () => {})];
+    await page.change({ login: 'bob', options: { url: page.node.url, clientChannels: 1 }, calls });
+    await page.shows('connected / connecting too-many');
+    await page.show({ ...calls[0]!, channel: null }, calls[1]!);
+    await page.shows('connecting / connected');
   },
 
   async 'a stream skips null, and can be stopped'(_, open) {

@@ -1,8 +1,7 @@
 /** Renders a `PageContent` with Svelte, which needs one build for the server and one for the page. */
-import { fileURLToPath } from 'node:url';
-import { build, type PluginBuild } from 'esbuild';
-import { compile } from 'svelte/compiler';
+
 import type { UiLibrary } from './library.js';
+import { loadSvelte } from './svelte-build.js';
 
 const COMPONENTS: Record<string, string> = {
   'Page.svelte': `
@@ -25,8 +24,8 @@ const COMPONENTS: Record<string, string> = {
     <script>
       import * as hooks from 'halod/svelte';
       import Call from 'Call.svelte';
-      let { hook, channel, second, text, each } = $props();
-      const result = hooks[hook](() => channel, hook === 'useMessages' ? second : () => second);
+      let { hook, channel, second, third, text, each } = $props();
+      const result = hooks[hook](() => channel, hook === 'useMessages' ? second : () => second, third);
     </script>
     <p>{text(result)}</p>
     {#each (each && result.channels?.flatMap(each)) ?? [] as call (call.hook + call.channel)}<Call {...call} />{/each}`,
@@ -44,27 +43,8 @@ const ENTRIES = {
     }`,
 };
 
-async function load(generate: keyof typeof ENTRIES): Promise<Pick<UiLibrary, 'renderOnServer' | 'hydrate'>> {
-  const resolveDir = fileURLToPath(new URL('.', import.meta.url));
-  const output = new URL(`svelte-${generate}.mjs`, import.meta.url);
-  const setup = (plugin: PluginBuild): void => {
-    plugin.onResolve({ filter: /\.svelte$/ }, ({ path }) => ({ path, namespace: 'svelte' }));
-    plugin.onLoad({ filter: /./, namespace: 'svelte' }, ({ path }) => ({
-      contents: compile(COMPONENTS[path]!, { generate, filename: path, dev: true }).js.code,
-      resolveDir,
-    }));
-  };
-  await build({
-    stdin: { contents: `import Page from 'Page.svelte'; ${ENTRIES[generate]}`, resolveDir },
-    outfile: fileURLToPath(output),
-    bundle: true,
-    format: 'esm',
-    platform: generate === 'server' ? 'node' : 'browser',
-    conditions: ['development'],
-    external: ['halod/client'],
-    plugins: [{ name: 'svelte', setup }],
-  });
-  return import(output.href);
+function load(generate: keyof typeof ENTRIES): Promise<Pick<UiLibrary, 'renderOnServer' | 'hydrate'>> {
+  return loadSvelte('svelte', generate, `import Page from 'Page.svelte'; ${ENTRIES[generate]}`, COMPONENTS);
 }
 
 export const library: UiLibrary = {

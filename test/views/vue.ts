@@ -7,11 +7,12 @@ import { type AnyHook, childrenOf, type HookCall, type PageContent, type UiLibra
 const Call: Component<{ call: HookCall }> = {
   props: ['call'],
   setup(props: { call: HookCall }) {
-    const { hook, second } = props.call;
-    const use = Reflect.get(hooks, hook) as AnyHook;
+    const { hook, second, third } = props.call;
+    const use = Reflect.get(hooks, hook) as unknown as AnyHook;
     const result = use(
       computed(() => props.call.channel),
       hook === 'useMessages' ? second : () => props.call.second,
+      third,
     );
     const fields = result && proxyRefs(result);
     return () => [

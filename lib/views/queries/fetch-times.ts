@@ -1,0 +1,90 @@
+/**
+ * Records when the fetches of a query cache begin. A message is published after its change was committed, so a fetch
+ * includes the changes of all messages that were published before it began.
+ */
+import type { CachedQuery, QueryCache, QueryCacheEvent } from './tanstack.js';
+
+/** A time in this page. `order` tells apart what happens within one tick of the clocks. */
+export interface Moment {
+  readonly order: number;
+  readonly pageTime: number;
+  readonly date: number;
+}
+
+let moments = 0;
+
+export function nextMoment(): Moment {
+  return { order: ++moments, pageTime: performance.now(), date: Date.now() };
+}
+
+/** Uses both clocks, because one stops while the device sleeps, and the other can be set back. */
+export function msSince({ pageTime, date }: Moment): number {
+  return Math.max(performance.now() - pageTime, Date.now() - date);
+}
+
+/** Stands for the start of a fetch that was not observed, but is still running. */
+function pageStart(): Moment {
+  return { order: 0, pageTime: 0, date: Date.now() - performance.now() };
+}
+
+interface Fetches {
+  /** The start of the fetch that the data comes from. Undefined if that is not known, as for data from server rendering. */
+  readonly loaded?: Moment | undefined;
+  /** The start of the running fetch, unless that only adds a page. */
+  readonly running?: Moment | undefined;
+}
+
+/** `new-data`: something other than `setQueryData` has replaced the query's data. */
+export type QueryChange = 'new-data' | 'failed' | 'other';
+
+const BY_CACHE = new WeakMap<QueryCache, FetchTimes>();
+
+export class FetchTimes {
+  readonly #fetches = new WeakMap<CachedQuery, Fetches>();
+  /** By the hash of a query. */
+  readonly #listeners = new Map<string, Set<(change: QueryChange) => void>>();
+
+  /** Records from the first call on, for as long as the cache exists, because a query may be fetched before its hook mounts. */
+  static of(cache: QueryCache): FetchTimes {
+    if (!BY_CACHE.has(cache)) BY_CACHE.set(cache, new FetchTimes(cache));
+    return BY_CACHE.get(cache)!;
+  }
+
+  private constructor(cache: QueryCache) {
+    for (const query of cache.getAll()) if (isReloading(query)) this.#fetches.set(query, { running: pageStart() });
+    cache.subscribe((event) => this.#onEvent(event));
+  }
+
+  get(query: CachedQuery | undefined): Fetches {
+    return (query && this.#fetches.get(query)) ?? {};
+  }
+
+  /** Calls `listener` after each event of the query. */
+  listen(queryHash: string, listener: (change: QueryChange) => void): () => void {
+    const listeners = this.#listeners.get(queryHash) ?? new Set();
+    this.#listeners.set(queryHash, listeners.add(listener));
+    return () => {
+      listeners.delete(listener);
+      if (listeners.size === 0) this.#listeners.delete(queryHash);
+    };
+  }
+
+  #onEvent({ query, action }: QueryCacheEvent): void {
+    let { loaded, running } = this.get(query);
+    const isFetched = action?.type === 'success' && !action.manual;
+    // hydration, a reset, or a cancelled fetch
+    const isReplaced = action?.type === 'setState';
+    if (isFetched) loaded = running ?? loaded;
+    if (isReplaced) loaded = undefined;
+    // without a `queryFn`, the query waits for a fetch that a server has begun
+    if (action?.type === 'fetch') running = query.options.queryFn ? nextMoment() : pageStart();
+    // the events of observers have no action, and come before the action that has caused them
+    if (action) this.#fetches.set(query, { loaded, running: isReloading(query) ? running : undefined });
+    const change = isFetched || isReplaced ? 'new-data' : action?.type === 'error' ? 'failed' : 'other';
+    for (const listener of this.#listeners.get(query.queryHash) ?? []) listener(change);
+  }
+}
+
+function isReloading({ state }: CachedQuery): boolean {
+  return state.fetchStatus !== 'idle' && !state.fetchMeta?.fetchMore;
+}

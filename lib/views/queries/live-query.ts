@@ -1,0 +1,213 @@
+/**
+ * Keeps one query of TanStack Query equal to the app's database. Each change is either in the fetched data, or is applied
+ * from its message after that fetch has ended. If neither is certain, the query is fetched again. docs/design/live-queries.md
+ * has the reasons.
+ */
+import type { Client, Message, Subscription } from '../../client/index.js';
+import { isRemoval } from '../../reader/edits.js';
+import { RenderBatch } from '../render-batch.js';
+import type { MessageReceiver } from '../viewed-messages.js';
+import { FetchTimes, type Moment, msSince, nextMoment, type QueryChange } from './fetch-times.js';
+import type { CachedQuery, DataOfKey, Queries, TanStackClient } from './tanstack.js';
+
+/** The options of `useLiveUpdates`. `Key` is the type of the query's key, and `T` is the type of the messages' data. */
+export interface LiveUpdatesOptions<Key = readonly unknown[], T = unknown> {
+  /** Your app's `QueryClient`. */
+  readonly queryClient: TanStackClient;
+  /** The whole key of the query. A key from `queryOptions` gives `apply` the type of the data. */
+  readonly queryKey: Key;
+  /**
+   * Returns the query's data with the message's change, and leaves its argument as it is. The data may already include
+   * that change, so replace a row instead of appending it. If this function is missing or returns `undefined`, the query
+   * is fetched again.
+   */
+  readonly apply?: ((data: DataOfKey<Key>, message: Message<T>) => DataOfKey<Key> | undefined) | undefined;
+}
+
+/** A fetch waits until no message has asked for one in this time, but no longer than `BURST_MS`. */
+const QUIET_MS = 100;
+const BURST_MS = 1_000;
+/** The pause after a failed fetch doubles from the first of these to the second. */
+const RETRY_MS = 1_000;
+const RETRY_MS_MAX = 30_000;
+/** How long a request for recent messages may take. It asks for that much more, because its way to the node takes time. */
+const LOOK_BACK_MS = 1_000;
+/** If more messages arrive during one fetch, they are dropped and the query is fetched again. */
+const KEPT_MAX = 10_000;
+
+interface Received {
+  readonly message: Message;
+  /** A fetch that begins after this includes the message's change. */
+  readonly at: Moment;
+}
+
+/** A hook calls this as it renders. That also starts to record the client's fetches, before an effect can begin one. */
+export function queryHashOf({ queryClient, queryKey }: Omit<LiveUpdatesOptions, 'apply'>): string {
+  const queries = queryClient as Queries;
+  if (!queries?.getQueryCache || !Array.isArray(queryKey))
+    throw new TypeError('useLiveUpdates needs the options queryClient and queryKey, as TanStack Query 5 has them');
+  FetchTimes.of(queries.getQueryCache());
+  return queries.defaultQueryOptions({ queryKey }).queryHash;
+}
+
+export class LiveQuery implements MessageReceiver {
+  readonly #queries: Queries;
+  readonly #queryKey: readonly unknown[];
+  readonly #queryHash: string;
+  readonly #apply: (data: unknown, message: Message) => unknown;
+  readonly #times: FetchTimes;
+  readonly #stopListening: () => void;
+  readonly #batch = new RenderBatch(() => this.#applyNew());
+  /** Messages that are not applied yet, or may have to be applied again. Invariant: none is missing after the first. */
+  #received: Received[] = [];
+  #appliedCount = 0;
+  /** The `order` from which all changes are known. Data from a fetch that began earlier may lack some. */
+  #knownFrom: number | undefined;
+  /** Set while the messages from before this subscription are requested. */
+  #lookingBackFrom: Moment | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  /** When the first of the messages came for which `#timer` waits. */
+  #burstBeganAt: Moment | undefined;
+  #failures = 0;
+
+  constructor({ queryClient, queryKey, apply }: LiveUpdatesOptions) {
+    this.#queries = queryClient as Queries;
+    this.#queryKey = queryKey;
+    this.#queryHash = queryHashOf({ queryClient, queryKey });
+    this.#apply = apply ?? (() => undefined);
+    this.#times = FetchTimes.of(this.#queries.getQueryCache());
+    this.#stopListening = this.#times.listen(this.#queryHash, (change) => this.#onQueryChange(change));
+  }
+
+  attach(subscription: Subscription, client: Client): void {
+    subscription
+      .once('subscribed', () => void this.#lookBack(client, subscription.channel))
+      .on('message', (message) => this.#onMessage(message))
+      .on('gap', () => this.#onMissed())
+      // the deleted messages may be among those that were published while the client was offline
+      .on('deleted', () => this.#onMissed());
+  }
+
+  stop(): void {
+    this.#forgetMessages();
+    this.#stopListening();
+    clearTimeout(this.#timer);
+  }
+
+  get #query(): CachedQuery | undefined {
+    return this.#queries.getQueryCache().get(this.#queryHash);
+  }
+
+  get #isFetching(): boolean {
+    return (this.#query?.state.fetchStatus ?? 'idle') !== 'idle';
+  }
+
+  /** Gets the messages that were published between the start of the newest fetch and the start of the subscription. */
+  async #lookBack(client: Client, channel: string | undefined): Promise<void> {
+    const at = nextMoment();
+    this.#forgetMessages();
+    this.#lookingBackFrom = at;
+    const { loaded, running: fetchedAt = loaded } = this.#times.get(this.#query);
+    // a pattern has no `channel`, and no history
+    const messages = fetchedAt && channel ? await messagesSince(fetchedAt, client, channel) : undefined;
+    if (this.#lookingBackFrom !== at) return;
+    this.#lookingBackFrom = undefined;
+    this.#received.unshift(...(messages ?? []).map((message) => ({ message, at })));
+    this.#appliedCount = 0;
+    this.#requireFetchAfter(messages ? fetchedAt! : at);
+    this.#applyNew();
+  }
+
+  #onQueryChange(change: QueryChange): void {
+    if (change === 'failed') this.#failures++;
+    if (change === 'new-data') {
+      this.#failures = this.#appliedCount = 0;
+      this.#applyNew();
+    }
+    this.#fetchIfOutdated();
+  }
+
+  #onMessage(message: Message): void {
+    // cursors and the like describe no change, and their loss causes no gap
+    if (message.keep === false) return;
+    if (this.#received.push({ message, at: nextMoment() }) > KEPT_MAX) this.#onMissed();
+    else this.#batch.renderSoon();
+  }
+
+  #onMissed(): void {
+    this.#forgetMessages();
+    this.#requireFetchAfter(nextMoment());
+  }
+
+  /** Applying them again could undo the changes of the missed messages that follow them. */
+  #forgetMessages(): void {
+    this.#received = [];
+    this.#appliedCount = 0;
+    this.#lookingBackFrom = undefined;
+  }
+
+  #applyNew(): void {
+    const query = this.#query;
+    const fresh = this.#received.slice(this.#appliedCount);
+    // a running fetch will overwrite their changes, and so will the earlier messages
+    if (!this.#isFetching && !this.#lookingBackFrom) this.#received = [];
+    this.#appliedCount = this.#received.length;
+    if (query?.state.data === undefined) return;
+    let { data } = query.state;
+    for (const { message, at } of fresh) {
+      const changed = this.#tryToApply(data, message);
+      if (changed === undefined) this.#requireFetchAfter(at);
+      else data = changed;
+    }
+    // keeps `dataUpdatedAt`, so that the app's own `staleTime` means what it did
+    if (data !== query.state.data)
+      this.#queries.setQueryData(this.#queryKey, data, { updatedAt: query.state.dataUpdatedAt });
+  }
+
+  #tryToApply(data: unknown, message: Message): unknown {
+    try {
+      return this.#apply(data, message);
+    } catch (error) {
+      console.error('halod: %s', 'apply has thrown, so the query is fetched again', error);
+      return undefined;
+    }
+  }
+
+  #requireFetchAfter({ order }: Moment): void {
+    this.#knownFrom = Math.max(this.#knownFrom ?? 0, order);
+    if (this.#burstBeganAt && msSince(this.#burstBeganAt) < BURST_MS - QUIET_MS) this.#fetchIn(QUIET_MS);
+    else this.#fetchIfOutdated();
+  }
+
+  get #isOutdated(): boolean {
+    const loadedAt = this.#times.get(this.#query).loaded?.order ?? -1;
+    return this.#knownFrom !== undefined && loadedAt < this.#knownFrom;
+  }
+
+  /** A running fetch is never cancelled, because steady changes could then keep every fetch from ending. */
+  #fetchIfOutdated(): void {
+    if (!this.#isOutdated || this.#isFetching || this.#timer !== undefined) return;
+    if (this.#failures > 0) return this.#fetchIn(Math.min(RETRY_MS * 2 ** (this.#failures - 1), RETRY_MS_MAX));
+    this.#burstBeganAt = nextMoment();
+    this.#fetchIn(QUIET_MS);
+  }
+
+  #fetchIn(delayMs: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#timer = this.#burstBeganAt = undefined;
+      if (!this.#isOutdated || this.#isFetching) return;
+      const query = this.#query;
+      void this.#queries.invalidateQueries({ predicate: (other) => other === query }, { cancelRefetch: false });
+    }, delayMs);
+  }
+}
+
+/** Returns undefined unless the nodes are sure to have them all, and have sent them in one page. */
+async function messagesSince(moment: Moment, client: Client, channel: string): Promise<Message[] | undefined> {
+  const after = `recent-${Math.ceil(msSince(moment)) + LOOK_BACK_MS}`;
+  const tooLate = new Promise<undefined>((resolve) => setTimeout(resolve, LOOK_BACK_MS));
+  const page = await Promise.race([client.history(channel, { after }).catch(() => undefined), tooLate]);
+  if (!page || page.gap || page.more || page.deleted) return undefined;
+  return page.messages.filter((message) => !isRemoval(message));
+}
