@@ -207,7 +207,7 @@ groups:
             this rule.
 
       - alert: HalodGroupWithoutWorkers
-        expr: halod_group_leased == 0 and halod_group_lag > 0
+        expr: halod_group_leased == 0 and halod_group_ready_channels > 0
         for: 5m
         labels: {severity: warning}
         annotations:

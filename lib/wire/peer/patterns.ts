@@ -188,7 +188,7 @@ const MESSAGES = {
   /** The answer to both. `durationMs` is 0 unless jobs stay leased. */
   'group-settled': [188, { req: uint, durationMs: uint, hasExpired: bool }],
   'group-count': [189, groupRequest],
-  'group-counted': [190, { req: uint, lag: uint, leased: uint, deadLetters: uint }],
+  'group-counted': [190, { req: uint, lag: uint, leased: uint, ready: uint, deadLetters: uint }],
 } as const;
 
 export type PatternMessage = MessageOf<typeof MESSAGES>;

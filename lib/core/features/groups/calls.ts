@@ -37,6 +37,8 @@ export interface GroupStatus extends GroupSettings {
   /** Messages that are due and not acknowledged, including those that workers have now. */
   readonly lag: number;
   readonly leased: number;
+  /** Channels whose next job waits only for a worker. */
+  readonly ready: number;
   /** The number of dead letters since the group was created. */
   readonly setAside: number;
 }
@@ -203,6 +205,7 @@ export class GroupCalls {
         node: placement.ownerOf(placement.slotOf(GROUP_PREFIX + group))!,
         lag: counts.reduce((sum, { lag }) => sum + lag, 0),
         leased: counts.reduce((sum, { leased }) => sum + leased, 0),
+        ready: counts.reduce((sum, { ready }) => sum + ready, 0),
         setAside: Math.max(...counts.map(({ deadLetters }) => deadLetters)),
       });
       const request = (iteration: string) => ({ type: 'group-count', iteration, group }) as const;

@@ -179,8 +179,8 @@ export class Groups {
   *#count({ backlog, leases, schedule }: JobDispatcher, iteration: string, reply: PatternReply): Work {
     schedule.retryBlocked();
     schedule.update();
-    const { lag, leased } = yield* countLag(this.#parts, backlog, leases);
+    const counts = yield* countLag(this.#parts, backlog, leases);
     if (!this.#canAnswer(iteration)) return reply.refuse();
-    reply.send({ type: 'group-counted', lag, leased, deadLetters: backlog.hold.details?.deadLetters ?? 0 });
+    reply.send({ type: 'group-counted', ...counts, deadLetters: backlog.hold.details?.deadLetters ?? 0 });
   }
 }

@@ -13,11 +13,13 @@ const ENTRIES_PER_STEP = 256;
 export interface Lag {
   lag: number;
   leased: number;
+  /** Channels whose next job waits only for a worker. */
+  ready: number;
 }
 
 /** A job does not count before its delay is over, but does while it waits for a retry. */
 export function* countLag(parts: GroupParts, backlog: GroupBacklog, leases: Leases): Generator<number, Lag> {
-  const total = { lag: 0, leased: 0 };
+  const total = { lag: 0, leased: 0, ready: 0 };
   for (const work of [...slotsOf(backlog).values()]) {
     for (const queue of work.slot.isServed ? [...work.queues] : [])
       if (!queue.isOfDeadLetters) yield* countQueue(parts, queue, leases, total);
@@ -30,6 +32,7 @@ function* countQueue(parts: GroupParts, queue: WorkQueue, leases: Leases, total:
   const { store } = parts.channels;
   const { channel, work } = queue;
   const settings = settingsOf(work.backlog.hold);
+  let isFirst = true;
   for (let from = 0, hasMore = true; hasMore;) {
     // look the index up again in each step, because the channel may have changed meanwhile
     const first = Math.max(queue.index, store.entries.indexOfStamp(channel, from));
@@ -40,10 +43,11 @@ function* countQueue(parts: GroupParts, queue: WorkQueue, leases: Leases, total:
       from = queued.stamp + 1;
       if (work.backlog.isDone(queued.log, queued.s) || !isJob(store, queue, queued)) continue;
       const record = recordOf(queue, queued);
-      const isDelayed =
-        settings.delayMs && record.tries === 0 && dueTimeOf(queue, queued.stamp, record, settings) > time;
-      if (!isDelayed) total.lag++;
+      const isDue = dueTimeOf(queue, queued.stamp, record, settings) <= time;
+      if (isDue || !settings.delayMs || record.tries > 0) total.lag++;
       if (record.lease !== null && leases.isRunning(record.lease)) total.leased++;
+      else if (isDue && isFirst) total.ready++;
+      isFirst = false;
     }
     hasMore = end < channel.length;
     yield COST.check + (end - first) * COST.glance;

@@ -1,8 +1,9 @@
 /** The metrics of groups. One node reports the figures that all have to count for a group. */
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { Core } from '../../../core/core.js';
+import type { GroupStatus } from '../../../core/features/groups/calls.js';
 import { waitAtMost } from '../../../reader/consumer.js';
-import { GROUP_PREFIX, type GroupInfo } from '../../../wire/client/groups.js';
+import { GROUP_PREFIX } from '../../../wire/client/groups.js';
 import type { GroupService } from './group-service.js';
 
 /** The lag is counted by all nodes. While one is silent, a scrape gets the last figures, so that it does not time out. */
@@ -12,6 +13,7 @@ const WAIT_MS = 2_000;
 const OF_OWNER = [
   ['halod_group_lag', 'Messages that are due, and that the group has not acknowledged', 'lag'],
   ['halod_group_leased', "Messages that the group's workers are processing", 'leased'],
+  ['halod_group_ready_channels', 'Channels whose next job waits only for a worker', 'ready'],
   ['halod_group_set_aside_total', "Messages moved to the group's dead-letter channel", 'setAside'],
 ] as const;
 /** Every node reports these, for all groups. */
@@ -40,12 +42,12 @@ export function addGroupMetrics(context: GroupMetricsContext, registry: Registry
   };
   const metrics = OF_OWNER.map(([name, help, field]) => ({ metric: create(name, help), field }));
   const [lost, dropped, memory] = [create(...LOST), create(...DROPPED), create(...MEMORY)];
-  const latest = new Map<string, GroupInfo>();
+  const latest = new Map<string, GroupStatus>();
   return async (): Promise<void> => {
     const { channels, placement } = context.core;
     const groups = [...channels.store.holds.backlogs].map(({ group }) => group);
     const names = new Set(groups.filter((group) => channels.serves(placement.slotOf(GROUP_PREFIX + group))));
-    const asked = [...names].map(async (name) => latest.set(name, await context.groups.info(name)));
+    const asked = [...names].map(async (name) => latest.set(name, await context.groups.status(name)));
     await waitAtMost(WAIT_MS, Promise.allSettled(asked));
     for (const name of latest.keys()) if (!names.has(name)) latest.delete(name);
     for (const { metric, field } of metrics) {

@@ -122,8 +122,12 @@ export class GroupService {
     return inTime(this.#list());
   }
 
+  status(name: string): Promise<GroupStatus> {
+    return this.#ask((core, answer, now) => core.groupStatus(name, answer, now));
+  }
+
   async #info(name: string): Promise<GroupInfo> {
-    const status = await this.#ask<GroupStatus>((core, answer, now) => core.groupStatus(name, answer, now));
+    const status = await this.status(name);
     const { node, lag, leased, setAside } = status;
     return { ...definitionOf(name, status), node, lag, leased, setAside };
   }

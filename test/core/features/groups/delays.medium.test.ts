@@ -48,6 +48,18 @@ test('a job comes when its delay is over, and is no lag before that', (t) => {
   t.deepEqual([secondsOf('a1'), secondsOf('a2')], [10, 14]);
 });
 
+test('a channel is not ready while its first job runs or waits for a retry, although it has lag', (t) => {
+  const cluster = new WaitingCluster(3).put({ backoffMs: MINUTE });
+  for (const job of [1, 2]) cluster.send(job, { channel: 'job:a' });
+  t.like(cluster.status(), { lag: 2, ready: 1 });
+  const batch = cluster.next(1);
+  t.like(cluster.status(), { lag: 2, ready: 0 });
+  cluster.ack(batch, { failed: [0] });
+  t.like(cluster.status(), { lag: 2, leased: 0, ready: 0 });
+  cluster.run(MINUTE + 1_000);
+  t.like(cluster.status(), { lag: 2, ready: 1 });
+});
+
 test('a delay applies only to its own group, and a new one to the jobs that are waiting', (t) => {
   const cluster = new WaitingCluster(3).put({}).put({ delayMs: 10 * MINUTE }, 'later');
   cluster.burst('a', 10);
