@@ -150,6 +150,9 @@ class Judge {
         // a client's retry was refused, but its first attempt went to a vanished machine, which may have stored it
         const isInDoubt = write.user !== '' && this.#timeline.mayHideVanishedNode(calledAt);
         const refusals = write.kind === 'edit' ? ['ended', 'not-found'] : ['ended'];
+        // the retry of a claim that may be stored gets this in place of `unavailable`
+        if (earlier.some((other) => hasSameId(other, write)) && this.#hasCause(channel, write, 'unavailable'))
+          return true;
         return (isInDoubt && refusals.some((refusal) => this.#hasCause(channel, write, refusal))) || undefined;
       }
       case 'exists':
