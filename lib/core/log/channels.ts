@@ -36,7 +36,7 @@ import { copyStore } from './replication/slot-copy.js';
 import { Succession } from './replication/succession.js';
 import type { SyncBarrier } from './replication/sync-barrier.js';
 import { Withdrawal } from './replication/withdrawal.js';
-import { Eviction } from './retention/eviction.js';
+import { Eviction, RESTORE_MEMORY_FACTOR } from './retention/eviction.js';
 import { LimitChanges } from './retention/limit-changes.js';
 import { Retention } from './retention/retention.js';
 import { WorkRelease } from './retention/work-release.js';
@@ -52,12 +52,6 @@ const RETENTION_INTERVAL_MS = 1_000;
  * garbage collector would copy them all, which costs a tenth of the time.
  */
 const APPENDS_PER_FLUSH = 64;
-
-/**
- * A journal also has messages that were evicted. The oldest messages are only known once the whole journal has been read, so until
- * then history may take this many times its memory.
- */
-const RESTORE_MEMORY_FACTOR = 1.5;
 
 const WITHDRAWN_WARNING =
   'this node keeps stalling, so it leaves its channels to the others until it runs steadily; check its CPU limit and swapping';

@@ -13,6 +13,11 @@ export class Succession {
     this.#copies = copies;
   }
 
+  /** False until this node has found or begun its cluster. Its next table then has only itself. */
+  get areKnown(): boolean {
+    return Boolean(this.#copies.table?.members.length);
+  }
+
   /**
    * The number of members, live or failed, that precede this node in the slot's order, by the table or the next one.
    * It is at most `copies`, and 0 if this node owns the slot or is in neither table.

@@ -24,6 +24,11 @@ const COST_PER_ADDED_BYTE = 1 / 16;
 const WASTED_SHARE_MAX = 1 / 4;
 /** Each round of `#evictInBulk` aims at only a `share` of the excess, because removing old messages may free more memory than their lengths suggest. */
 const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
+/**
+ * A journal also has messages that were evicted. The oldest messages are only known once the whole journal has been read, so until
+ * then history may take this many times its memory.
+ */
+export const RESTORE_MEMORY_FACTOR = 1.5;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** In place of a user's key in `UserBytes`. */
 const ANY_USER = null;
@@ -47,6 +52,7 @@ type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
 
 /** See replication/succession.ts. */
 interface SlotRanks {
+  readonly areKnown: boolean;
   rankOf(slot: Slot): number;
 }
 
@@ -217,6 +223,8 @@ export class Eviction {
     const { work } = this.#store;
     if (!this.#isFull) return false;
     if (step === 'largest') return this.#largest.some((backlog) => work.usedShareOf(backlog) > 1);
+    // a node that has just started cannot tell its own jobs from the copies that it may evict
+    if (step === 'work' && !this.#ranks.areKnown && !this.isAbove(RESTORE_MEMORY_FACTOR)) return false;
     return step === 'history' || work.isExcessive;
   }
 

@@ -474,6 +474,29 @@ test('a full group that refuses loses nothing if the copies of failed nodes do n
   t.deepEqual(cluster.workOff(), Array(accepted).fill(PADDING));
 });
 
+for (const ending of ['drains', 'is killed'])
+  test(`a full group loses nothing if five nodes shrink to three, and each then ${ending} and restarts`, (t) => {
+    const cluster = new WorkCluster(5, SMALL, { hasDisks: true });
+    cluster.put('work', 'job:*', 'refuse');
+    const accepted = cluster.flood('job').filter(({ ok }) => ok).length;
+    const drain = (node: TestNode): void => {
+      node.core.drain(cluster.now);
+      cluster.runUntil(() => node.core.state === 'left', 60_000);
+      cluster.stop(node);
+    };
+    for (const node of cluster.live.slice(-2)) drain(node);
+    for (const node of cluster.live) {
+      cluster.run(5_000);
+      if (ending === 'drains') drain(node);
+      else cluster.stop(node);
+      cluster.restart(node);
+      cluster.runUntil(() => cluster.agreed(3), 60_000);
+    }
+    cluster.run(5_000);
+    t.true(cluster.live.every(({ core }) => core.channels.store.bytes <= MEMORY));
+    t.is(cluster.workOff().filter((job) => job === PADDING).length, accepted);
+  });
+
 for (const nodes of [1, 6])
   test(`keys that come after the jobs of a full group push none of them out (nodes: ${nodes})`, (t) => {
     const cluster = new WorkCluster(nodes, SMALL);

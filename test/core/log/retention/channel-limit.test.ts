@@ -32,7 +32,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
   const edit = { file: 'base/limits', find: 'channelsMax: 1_000_000', replace: 'channelsMax: 80' };
   type Module = typeof import('../../../../lib/core/log/retention/eviction.js');
   await withEdit(edit, 'lib/core/log/retention/eviction', ({ Eviction }: Module) => {
-    new Eviction(store, { rankOf: () => 0 }, { slices: new Slices(() => undefined) }).keepUp();
+    new Eviction(store, { areKnown: true, rankOf: () => 0 }, { slices: new Slices(() => undefined) }).keepUp();
   });
   t.is(store.sizes.channels, 80);
   t.deepEqual([...store.channels].map(({ name }) => name).slice(0, 2), ['room:21', 'room:22']);
