@@ -30,11 +30,18 @@ export function fieldsIn(channel: string): string[] {
   return templateOf(channel).filter((_, i) => i % 2 === 1);
 }
 
-/** The channel of the entry. `json` comes from `readJson`. @throws Error if a field is missing or unusable */
-export function fillTemplate(template: Template, entry: SourceEntry, json: string): string {
-  let channel = template[0]!;
-  for (let i = 1; i < template.length; i += 2) channel += fieldOf(template[i]!, entry, json) + template[i + 1]!;
-  return channel;
+/**
+ * The distinct channels of the entry: one, or one for each element if a field is an array. `json` comes from `readJson`.
+ * @throws Error if a field is missing or unusable
+ */
+export function fillTemplate(template: Template, entry: SourceEntry, json: string): string[] {
+  const values = template.map((part, i) => (i % 2 === 0 ? part : fieldOf(part, entry, json)));
+  const [array, otherArray] = new Set(template.filter((_, i) => Array.isArray(values[i])));
+  if (array === undefined) return [values.join('')];
+  if (otherArray !== undefined)
+    throw new Error(`its fields ${array} and ${otherArray} are arrays, but only one may be`);
+  const elements = new Set(values.find((value) => Array.isArray(value)));
+  return Array.from(elements, (element) => values.map((value) => (Array.isArray(value) ? element : value)).join(''));
 }
 
 /** Whether the entry has this field; undefined if its data cannot be read. */
@@ -60,23 +67,36 @@ export function readJson(given: string | Uint8Array, messageSize: number = LIMIT
   }
 }
 
-function fieldOf(name: string, { fields }: SourceEntry, json: string): string {
-  let value = ownValue(fields, name) ?? fieldOfJson(name, json);
+/** Parses JSON with its numbers as texts where rounding would change them, because a rounded number could name another channel. */
+export function parseWithoutRounding(json: string): unknown {
+  const isExact = (token: string): boolean => token[0] === '"' || Number.isSafeInteger(Number(token));
+  return JSON.parse(replaceTokens(json, (token) => (isExact(token) ? token : `"${token}"`)));
+}
+
+function fieldOf(name: string, { fields }: SourceEntry, json: string): string | string[] {
+  const value = ownValue(fields, name) ?? fieldOfJson(name, json);
+  if (isMissing(value)) throw new Error(`it has no field ${name}`);
+  if (!Array.isArray(value)) return textOf(value, `its field ${name}`);
+  if (value.some(isMissing)) throw new Error(`an element of its field ${name} is null or empty`);
+  return value.map((element) => textOf(element, `an element of its field ${name}`));
+}
+
+function isMissing(value: unknown): boolean {
+  return value === undefined || value === null || value === '' || (Buffer.isBuffer(value) && value.length === 0);
+}
+
+function textOf(value: unknown, subject: string): string {
   if (Buffer.isBuffer(value)) {
     // as text, different invalid bytes would name the same channel
-    if (!isUtf8(value)) throw new Error(`its field ${name} has bytes that are not UTF-8`);
-    value = value.toString();
-  }
-  if (value === undefined || value === null || value === '') throw new Error(`it has no field ${name}`);
-  if (typeof value === 'object') throw new Error(`its field ${name} is not a text, a number or a boolean`);
+    if (!isUtf8(value)) throw new Error(`${subject} has bytes that are not UTF-8`);
+  } else if (typeof value === 'object') throw new Error(`${subject} is not a text, a number or a boolean`);
   return String(value);
 }
 
 function fieldOfJson(name: string, json: string): unknown {
   const value = ownValue(JSON.parse(json), name);
-  if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
-  // a rounded number could name another channel, so parse again with all numbers in quotes
-  return ownValue(JSON.parse(replaceTokens(json, (token) => (token[0] === '"' ? token : `"${token}"`))), name);
+  const mayBeRounded = Array.isArray(value) || (typeof value === 'number' && !Number.isSafeInteger(value));
+  return mayBeRounded ? ownValue(parseWithoutRounding(json), name) : value;
 }
 
 function ownValue(object: unknown, name: string): unknown {

@@ -33,26 +33,46 @@ export interface Checkpoint extends SourceProgress {
   readonly messages: readonly NumberedMessage[];
 }
 
-/** `json` is null if the message is so large that its data has a key of its own. */
+/** `json` is null if the data has a key of its own, because it is too large for the checkpoint, or goes to too many channels. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
 /** Enough for the position in a PostgreSQL outbox, which may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
 const PROGRESS_BYTES_MAX = POSITION_BYTES_MAX + 4 * 1024;
-/** The messages of one batch, unless there is only one. */
+/** The messages of one batch, unless they are all of one entry. */
 export const MESSAGES_BYTES_MAX = LIMITS.checkpointBytesMax - PROGRESS_BYTES_MAX;
 /** The messages that one entry can hold. A batch grows when dead letters replace its refused messages. */
 export const INLINE_BYTES_MAX = LIMITS.entryDataBytesMax - PROGRESS_BYTES_MAX;
+/** The messages of one entry without their data. The rest of a checkpoint is left for a dead letter. */
+const CHANNELS_BYTES_MAX = INLINE_BYTES_MAX - 16 * 1024;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
 const KEY_REMOVAL = 'null';
 
 /** Another node has run the source meanwhile, or runs it now. */
 export class Replaced extends Error {}
 
-/** An upper bound for the bytes that the message takes in a checkpoint, whatever its sequence number. */
-export function storedBytesOf({ channel, id, json }: SourceMessage): number {
-  return Buffer.byteLength(JSON.stringify([channel, id, Number.MAX_SAFE_INTEGER, json])) + 1;
+/**
+ * An upper bound for the bytes that the messages take in a checkpoint, whatever their sequence numbers. `large`: the
+ * data that has a key of its own.
+ */
+export function storedBytesOf(messages: readonly SourceMessage[], large?: string): number {
+  let bytes = 0;
+  let dataBytes = 0;
+  for (const [i, { channel, id, json }] of messages.entries()) {
+    // the messages of one entry have the same data, which is measured once
+    if (json !== messages[i - 1]?.json) dataBytes = Buffer.byteLength(JSON.stringify(json === large ? null : json));
+    bytes += Buffer.byteLength(JSON.stringify([channel, id, Number.MAX_SAFE_INTEGER])) + dataBytes + 2;
+  }
+  return bytes;
+}
+
+/** @throws Error if the messages of one entry do not fit into a checkpoint */
+export function checkChannelsFit(messages: readonly SourceMessage[]): void {
+  const bytes = messages.length > 1 ? storedBytesOf(messages, messages[0]!.json) : 0;
+  if (bytes <= CHANNELS_BYTES_MAX) return;
+  const fitting = Math.floor((messages.length * CHANNELS_BYTES_MAX) / bytes);
+  throw new Error(`it names ${messages.length} channels, but only about ${fitting} fit; split it into several entries`);
 }
 
 export function channelOfSource(name: string): string {
@@ -74,6 +94,8 @@ export class Checkpoints {
   #firstLogs: string | null = null;
   #formerKeys: string[] = [];
   #last: Checkpoint | undefined;
+  /** The data under this term's key for large data. */
+  #large: string | undefined;
 
   constructor(context: PublishContext, name: string) {
     this.#context = context;
@@ -92,32 +114,40 @@ export class Checkpoints {
     const newestTerm = Math.max(0, ...this.#formerKeys.filter((key) => key.startsWith(KEY.checkpoint)).map(termOf));
     if (newestTerm === 0) return undefined;
     const stored = JSON.parse(keys.get(KEY.checkpoint + newestTerm) as string);
-    const messages = (stored.messages as StoredMessage[]).map(([channel, id, seq, json]) => ({
-      channel,
-      id,
-      seq,
-      json: json ?? (keys.get(KEY.large + newestTerm) as string),
-    }));
-    return { ...stored, messages };
+    const messages = stored.messages as StoredMessage[];
+    const large = keys.get(KEY.large + newestTerm) as string;
+    if (messages.some(([, , , json]) => json === null)) await this.#saveLarge(large);
+    return {
+      ...stored,
+      messages: messages.map(([channel, id, seq, json]) => ({ channel, id, seq, json: json ?? large })),
+    };
   }
 
-  /** The messages must fit into `INLINE_BYTES_MAX`, unless there is only one. */
+  /** An upper bound for the bytes that the messages would take in the next checkpoint. */
+  bytesOf(messages: readonly SourceMessage[]): number {
+    return storedBytesOf(messages, this.#large);
+  }
+
+  /** The messages must fit into `INLINE_BYTES_MAX`, unless they are of one new entry, and all earlier messages are published. */
   async save(checkpoint: Checkpoint): Promise<void> {
     const { messages, position } = checkpoint;
     if (Buffer.byteLength(JSON.stringify(position) ?? '') > POSITION_BYTES_MAX)
       throw new Error(`the position is larger than ${POSITION_BYTES_MAX} bytes`);
-    const isLarge = messages.length === 1 && storedBytesOf(messages[0]!) > INLINE_BYTES_MAX;
-    if (isLarge) {
-      // the previous checkpoint must not refer to the large data that is about to be overwritten
-      if (this.#last?.messages.length === 1) await this.save({ ...this.#last, messages: [] });
-      await this.#write(KEY.large + this.#term, messages[0]!.json);
-    }
+    if (this.bytesOf(messages) > INLINE_BYTES_MAX) await this.#saveLarge(messages[0]!.json);
     const stored = messages.map(
-      ({ channel, id, seq, json }): StoredMessage => [channel, id, seq, isLarge ? null : json],
+      ({ channel, id, seq, json }): StoredMessage => [channel, id, seq, json === this.#large ? null : json],
     );
     await this.#write(KEY.checkpoint + this.#term, JSON.stringify({ ...checkpoint, messages: stored }));
     this.#last = checkpoint;
     for (const key of this.#formerKeys.splice(0)) await this.#write(key, KEY_REMOVAL);
+  }
+
+  async #saveLarge(json: string): Promise<void> {
+    // the previous checkpoint must not refer to the data that is about to be overwritten
+    if (this.#last?.messages.some((message) => message.json === this.#large))
+      await this.save({ ...this.#last, messages: [] });
+    await this.#write(KEY.large + this.#term, json);
+    this.#large = json;
   }
 
   saveStatus(status: SourceStatus): Promise<void> {

@@ -52,16 +52,18 @@ export class DeadLetters {
     // Readers get one message for each id, so a substitute must be unique, and the same whenever the entry is read.
     const messageId =
       entry.id !== undefined && isValidId(id) ? id : hash('sha256', JSON.stringify([id, entry.position]));
-    return this.#letterOf(messageId, header, isReadable ? json : '');
+    return this.#letterOf(messageId, header, isReadable ? json : '', INLINE_BYTES_MAX);
   }
 
-  /** The dead letter of a message that its channel has refused. */
-  ofMessage({ channel, id, json }: SourceMessage, why: string): SourceMessage {
-    return this.#letterOf(id, { id, reason: this.#redact(why), channel, truncated: false }, json);
+  /** The dead letter of a message that its channel has refused. `roomBytes`: what it may take in a checkpoint. */
+  ofMessage({ channel, id, json }: SourceMessage, why: string, roomBytes: number): SourceMessage {
+    // several channels may refuse one entry, and readers get one message for each id
+    const messageId = hash('sha256', JSON.stringify([id, channel]));
+    return this.#letterOf(messageId, { id, reason: this.#redact(why), channel, truncated: false }, json, roomBytes);
   }
 
   /** Keeps the longest beginning of the original with which the letter fits into a message and into a checkpoint. */
-  #letterOf(id: string, header: Header, given: string | Uint8Array): SourceMessage {
+  #letterOf(id: string, header: Header, given: string | Uint8Array, roomBytes: number): SourceMessage {
     const original = textOrBytesOf(given);
     const letterWith = (length: number): SourceMessage => {
       const truncated = header.truncated || length < original.length;
@@ -72,7 +74,7 @@ export class DeadLetters {
       return { channel: this.channel, id, json: JSON.stringify({ ...header, truncated, ...kept }) };
     };
     const fits = (letter: SourceMessage): boolean =>
-      !isLongerThan(letter.json, this.#messageSize) && storedBytesOf(letter) <= INLINE_BYTES_MAX;
+      !isLongerThan(letter.json, this.#messageSize) && storedBytesOf([letter]) <= roomBytes;
     let tooLong = Math.min(original.length, this.#messageSize);
     const longest = letterWith(tooLong);
     if (fits(longest)) return longest;
@@ -92,8 +94,14 @@ function textOrBytesOf(value: string | Uint8Array): string | Buffer {
   return isUtf8(value) ? bufferOver(value).toString() : bufferOver(value);
 }
 
-/** Null for a value that cannot fill a placeholder, such as an object. */
+/** An array is given as JSON. Null for a value that cannot fill a placeholder, such as an object. */
 function fieldOf(value: unknown): string | { base64: string } | null {
+  if (Array.isArray(value))
+    return JSON.stringify(value.slice(0, NAME_LENGTH_MAX).map(elementOf)).slice(0, NAME_LENGTH_MAX);
+  return elementOf(value);
+}
+
+function elementOf(value: unknown): string | { base64: string } | null {
   const content = value instanceof Uint8Array ? textOrBytesOf(value) : value;
   if (Buffer.isBuffer(content)) return { base64: content.toString('base64', 0, NAME_LENGTH_MAX) };
   return content === undefined || typeof content === 'object' ? null : String(content).slice(0, NAME_LENGTH_MAX);

@@ -1,6 +1,5 @@
-/** Converts an entry of a source into a message. */
+/** Converts an entry of a source into its messages, one for each of its channels. */
 
-import { LIMITS } from '../../../base/limits.js';
 import type { SourceEntry } from '../../../config/source.js';
 import { fillTemplate, readJson, type Template } from '../../../config/source-fields.js';
 import { isOfSource } from '../../../core/delivery/grants.js';
@@ -17,20 +16,22 @@ export function deadLetterChannelOfSource(name: string): string {
   return `${DEAD_LETTER_PREFIX}source:${name}`;
 }
 
-/** The JSON is passed on as text, so that long numbers keep their digits. @throws Error that says why there is no message */
-export function messageOf(
+/** The JSON is passed on as text, so that long numbers keep their digits. @throws Error that says why there are no messages */
+export function messagesOf(
   sourceName: string,
   template: Template,
   entry: SourceEntry,
-  messageSize = LIMITS.dataBytesMax,
-): SourceMessage {
+  messageSize: number,
+): SourceMessage[] {
   const json = readJson(entry.json, messageSize);
-  const channel = fillTemplate(template, entry, json);
-  checkChannel(channel);
-  if (isOfSource(channel) || channel === deadLetterChannelOfSource(sourceName))
-    throw new Error(`the channel ${channel} is reserved`);
+  const channels = fillTemplate(template, entry, json);
+  for (const channel of channels) {
+    checkChannel(channel);
+    if (isOfSource(channel) || channel === deadLetterChannelOfSource(sourceName))
+      throw new Error(`the channel ${channel} is reserved`);
+  }
   if (entry.id === undefined) throw new Error('it has no id');
   const id = `${sourceName}:${entry.id}`;
   checkId(id);
-  return { channel, id, json };
+  return channels.map((channel) => ({ channel, id, json }));
 }

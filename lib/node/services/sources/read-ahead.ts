@@ -4,9 +4,9 @@ import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promi
 import { ceilingMs } from '../../../base/retry.js';
 import type { QueueBatch, Source, SourceEntry } from '../../../config/source.js';
 import { type Template, templateOf } from '../../../config/source-fields.js';
-import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
+import { checkChannelsFit, MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
 import type { DeadLetters } from './dead-letters.js';
-import { messageOf, type SourceMessage } from './message.js';
+import { messagesOf, type SourceMessage } from './message.js';
 
 /** What was read. `lost`: the source reports missing entries. `moved`: only the position has advanced. */
 export type Item = {
@@ -14,7 +14,7 @@ export type Item = {
   readonly after: { readonly position?: unknown };
   readonly bytes: number;
 } & (
-  | { readonly type: 'message'; readonly message: SourceMessage }
+  | { readonly type: 'entry'; readonly messages: readonly SourceMessage[] }
   | { readonly type: 'skipped'; readonly id: string; readonly why: string; readonly letter: SourceMessage }
   | { readonly type: 'lost'; readonly text: string }
   | { readonly type: 'moved' }
@@ -52,7 +52,7 @@ export class ReadAhead {
 
   get lag(): number | null {
     if (this.#unread === null) return null;
-    return this.#unread + this.#items.filter(({ type }) => type === 'message' || type === 'skipped').length;
+    return this.#unread + this.#items.filter(({ type }) => type === 'entry' || type === 'skipped').length;
   }
 
   get hasAnswered(): boolean {
@@ -137,13 +137,14 @@ export class ReadAhead {
   #itemOf(entry: SourceEntry): Item {
     if (!('position' in entry)) throw new Error('the source has yielded an entry without a position');
     try {
-      const message = messageOf(this.#source.name, this.#template, entry, this.#messageSize);
-      return { type: 'message', message, after: entry, bytes: storedBytesOf(message) };
+      const messages = messagesOf(this.#source.name, this.#template, entry, this.#messageSize);
+      checkChannelsFit(messages);
+      return { type: 'entry', messages, after: entry, bytes: storedBytesOf(messages) || NON_MESSAGE_ITEM_BYTES };
     } catch (error) {
       const id = `${this.#source.name}:${entry.id}`;
       const why = (error as Error).message;
       const letter = this.#deadLetters.ofEntry(entry, why);
-      return { type: 'skipped', id, why, letter, after: entry, bytes: storedBytesOf(letter) };
+      return { type: 'skipped', id, why, letter, after: entry, bytes: storedBytesOf([letter]) };
     }
   }
 

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Source } from '../../../config/source.js';
 import type { PublishContext } from '../publish.js';
-import { type Checkpoint, Checkpoints, INLINE_BYTES_MAX, type SourceProgress, storedBytesOf } from './checkpoints.js';
+import { type Checkpoint, Checkpoints, INLINE_BYTES_MAX, type SourceProgress } from './checkpoints.js';
 import { DeadLetters } from './dead-letters.js';
 import type { SourceMessage } from './message.js';
 import { NumberedPublisher, type Unpublished } from './numbered-publisher.js';
@@ -115,7 +115,7 @@ export class SourceRun {
   #advance(items: readonly Item[]): SourceMessage[] {
     const messages: SourceMessage[] = [];
     for (const item of items) {
-      if (item.type === 'message') messages.push(item.message);
+      if (item.type === 'entry') for (const message of item.messages) messages.push(message);
       else if (item.type === 'skipped') {
         messages.push(item.letter);
         this.#onSkipped(item.id, item.why);
@@ -131,7 +131,7 @@ export class SourceRun {
 
   async #publish(checkpoint: Checkpoint): Promise<void> {
     this.#stopped.signal.throwIfAborted();
-    this.#inFlight = checkpoint.messages.length;
+    this.#inFlight = new Set(checkpoint.messages.map(({ id }) => id)).size;
     await this.#checkpoints.save(checkpoint);
     const left = await this.#publisher.publish(checkpoint);
     this.#inFlight = 0;
@@ -140,21 +140,27 @@ export class SourceRun {
   }
 
   /**
-   * Replaces refused messages with their dead letters, and drops refused dead letters. If a checkpoint has no room for
-   * a letter, the message stays, and is replaced when it is refused again.
+   * Replaces refused messages with their dead letters, and drops refused dead letters. The first letter is cut to the
+   * room in the checkpoint. If there is no room for a later one, its message stays, and is replaced when it is refused again.
    */
   #withDeadLetters(left: readonly Unpublished[]): SourceMessage[] {
-    let bytes = left.reduce((sum, { message }) => sum + storedBytesOf(message), 0);
+    let roomBytes = INLINE_BYTES_MAX - this.#checkpoints.bytesOf(left.map(({ message }) => message));
+    let isFirst = true;
+    let isFull = false;
     return left.flatMap(({ message, refusal }) => {
       if (refusal === undefined) return message;
       if (message.channel === this.#deadLetters.channel) {
-        this.#onLetterRefused(message.id, refusal);
+        this.#onLetterRefused(JSON.parse(message.json).id, refusal);
         return [];
       }
-      const letter = this.#deadLetters.ofMessage(message, refusal);
-      const growth = storedBytesOf(letter) - storedBytesOf(message);
-      if (bytes + growth > INLINE_BYTES_MAX) return message;
-      bytes += growth;
+      if (isFull) return message;
+      const freeBytes = roomBytes + this.#checkpoints.bytesOf([message]);
+      const letter = this.#deadLetters.ofMessage(message, refusal, isFirst ? freeBytes : INLINE_BYTES_MAX);
+      const letterBytes = this.#checkpoints.bytesOf([letter]);
+      isFirst = false;
+      isFull = letterBytes > freeBytes;
+      if (isFull) return message;
+      roomBytes = freeBytes - letterBytes;
       this.#onSkipped(message.id, refusal);
       return letter;
     });

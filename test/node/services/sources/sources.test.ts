@@ -27,7 +27,14 @@ test('entries that cannot be messages are reported and counted, and the others a
   await node.publish('over', null, { end: true });
   const deep = `{"to":"out","deep":${'['.repeat(40)}${']'.repeat(40)}}`;
   list.entries.push('not JSON', deep);
-  list.add({ to: 'out', text: 'x'.repeat(70_000) }, {}, null, { to: ['out'] }, { to: 'a\nb' }, { to: '#source:list' });
+  list.add(
+    { to: 'out', text: 'x'.repeat(70_000) },
+    {},
+    null,
+    { to: [['out']] },
+    { to: 'a\nb' },
+    { to: '#source:list' },
+  );
   list.add({ to: 'over' }, { to: 'out' }, { to: 'over' });
   const status = await statusWhen(node, ({ skipped }) => skipped === 10);
   await until(() => received.length > 0);
