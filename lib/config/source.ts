@@ -25,9 +25,9 @@ export interface SourceBatch<P = unknown> {
 }
 
 interface NamedSource {
-  /** The cluster keeps the position under this name, so a source with a new name reads from the beginning. */
+  /** The position is kept under this name, so a source with a new name starts over. */
   readonly name: string;
-  /** The channel of an entry, in which `{field}` stands for one of its fields. */
+  /** The channel of an entry, in which `{field}` stands for one of its fields. An array gives one channel for each element. */
   readonly channel: string;
 }
 
@@ -45,24 +45,49 @@ export interface QueueBatch<P = unknown> extends SourceBatch<P> {
   readonly caveat?: string | undefined;
 }
 
-/** What the node runs: an app's own source, or a built-in connector. */
-export interface Source extends NamedSource {
+/** The copy of a source's position that the queue itself keeps. */
+export interface PositionStore {
+  /** What an operator must do so that positions are saved, or entries are deleted. */
+  readonly caveat: string | undefined;
+  /** All entries up to `position` are published. It is called again and again, and writes only what has changed. */
+  save(position: unknown): Promise<void>;
+  /** Deletes a batch of the entries that are due. Returns whether there may be more. */
+  deleteDue?(): Promise<boolean>;
+}
+
+export interface Connector {
+  /** Without a `position`, it continues from the one in the store. */
   read(position: unknown, signal: AbortSignal): AsyncIterable<QueueBatch>;
+  /** The store's connection is closed when `signal` is aborted. */
+  readonly openStore?: (signal: AbortSignal) => Promise<PositionStore>;
+}
+
+/** What the node runs: an app's own source, or a built-in connector. */
+export interface Source extends NamedSource, Connector {}
+
+interface BuiltInSource extends NamedSource {
+  readonly url: string;
+  /** Where a source begins that has no position yet. With `now`, it skips the entries that exist. */
+  readonly start?: 'beginning' | 'now' | undefined;
 }
 
 /**
  * A queue whose entries become messages. It has a `name`, a `channel`, and either a `url` or `read`.
  *
- * - `name`: the cluster keeps the position under this name, so a source with a new name reads from the beginning.
- * - `channel`: the channel of an entry, in which `{field}` stands for one of the entry's fields.
+ * - `name`: the position is kept under this name, so a source with a new name starts over.
+ * - `channel`: the channel of an entry, in which `{field}` stands for one of the entry's fields. If the field is an
+ *   array, the entry goes to one channel for each element.
  * - `url`: the address of the queue. Add a `table` for PostgreSQL, a `stream` for Redis, or a `topic` for Kafka.
+ * - `start`: with `'now'`, a new source with a `url` skips the entries that exist. The default is `'beginning'`.
+ * - `deleteAfter`: a time such as `'1d'`, after which rows of a `table` are deleted once every source has read them.
  * - `read(position, signal)`: an async generator for any other queue. It yields each `SourceBatch` that follows
  *   `position`, and is called again if it throws or returns.
  */
 export type SourceOptions =
   | OwnSource
-  | (NamedSource & { readonly url: string } & (
-        | { readonly table: string }
+  | (BuiltInSource &
+      (
+        | { readonly table: string; readonly deleteAfter?: string | undefined }
         | { readonly stream: string }
         | { readonly topic: string }
       ));

@@ -8,6 +8,13 @@ export interface QueueSettings {
   readonly url: SourceUrl;
   readonly channel: string;
   readonly messageSize: number;
+  /** The names of the cluster and the source, under which the queue keeps the position. */
+  readonly cluster: string;
+  readonly source: string;
+  readonly start: 'beginning' | 'now' | undefined;
+  readonly deleteAfterMs: number | undefined;
+  /** The names of this cluster's sources that read the same table, including this one. */
+  readonly siblings: readonly string[];
   warn(text: string): void;
 }
 

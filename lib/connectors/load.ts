@@ -1,15 +1,29 @@
 /** The entry to the built-in connectors. Each offers the same `read` as an app's own source, and knows nothing of the node. */
-import type { Source, SourceOptions } from '../config/source.js';
+import type { NodeOptions } from '../config/options.js';
+import type { Connector, SourceOptions } from '../config/source.js';
+import { deleteAfterMsOf } from '../config/source-options.js';
 import { parseSourceUrl } from '../config/source-url.js';
 
 /** Loads only the connector that the options name. @throws OptionError if its client library is missing */
-export async function loadReader(
+export async function loadConnector(
   options: Extract<SourceOptions, { url: string }>,
-  messageSize: number,
+  { cluster, messageSize, sources }: Pick<NodeOptions, 'cluster' | 'messageSize' | 'sources'>,
   warn: (text: string) => void,
-): Promise<Source['read']> {
-  const settings = { url: parseSourceUrl(options.url), channel: options.channel, messageSize, warn };
-  if ('table' in options) return (await import('./postgres/postgres.js')).outboxReader(options.table, settings);
-  if ('stream' in options) return (await import('./redis/redis.js')).streamReader(options.stream, settings);
-  return (await import('./kafka/kafka.js')).topicReader(options.topic, settings);
+): Promise<Connector> {
+  const { name: source, channel, start } = options;
+  const siblings = sources.filter((other) => tableOf(other) === tableOf(options)).map(({ name }) => name);
+  const deleteAfterMs = deleteAfterMsOf(options);
+  const url = parseSourceUrl(options.url);
+  const settings = { url, channel, messageSize, cluster, source, start, deleteAfterMs, siblings, warn };
+  if ('table' in options) return (await import('./postgres/postgres.js')).outboxConnector(options.table, settings);
+  if ('stream' in options) return (await import('./redis/redis.js')).streamConnector(options.stream, settings);
+  return (await import('./kafka/kafka.js')).topicConnector(options.topic, settings);
+}
+
+/** The same text for sources that name one table in the same way, whatever their roles. */
+function tableOf(options: SourceOptions): string | undefined {
+  if ('read' in options || !('table' in options)) return undefined;
+  const { addresses, user, path, parameters } = parseSourceUrl(options.url);
+  // the database is named after the role by default
+  return JSON.stringify([addresses, path || user, [...parameters], options.table]);
 }

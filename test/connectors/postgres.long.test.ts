@@ -7,7 +7,15 @@ import { insert, QUEUES } from '../../bench/sources/queues.js';
 import { startPgBouncer } from '../../bench/sources/servers.js';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { Authority } from '../node/process/tls/certificates.js';
-import { numbers, orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
+import {
+  numbers,
+  orders,
+  Reading,
+  shareQueue,
+  testAsEverySource,
+  testSavedPosition,
+  testWithServers,
+} from './reading.js';
 import { Relay } from './relay.js';
 
 const queue = shareQueue(QUEUES.postgres);
@@ -171,7 +179,16 @@ for (const way of ['directly', 'through PgBouncer']) {
     t.teardown(() => pooler?.close());
     const url = pooler === undefined ? queue().url : `postgres://app@127.0.0.1:${pooler.port}/postgres`;
     const reading = await Reading.start(t, sourceAt(url, table));
-    await reading.statusWhen(({ state }) => state === 'running');
+    // once the position is saved, both connections are open
+    const saved = `select from halod_positions where source = '${table}'`;
+    await until('the position', 40_000, () =>
+      queue()
+        .pool.query(saved)
+        .then(
+          ({ rowCount }) => rowCount === 1,
+          () => false,
+        ),
+    );
     const migration = await queue().pool.connect();
     t.teardown(() => migration.release());
     await migration.query(`begin; alter table ${table} add note text`);
@@ -273,3 +290,4 @@ testWithServers('a certificate of a private authority is refused with the remedy
 });
 
 testAsEverySource(queue);
+testSavedPosition(queue);

@@ -11,6 +11,7 @@ import type { SourceOptions } from '../../lib/index.js';
 import type { SourceStatus } from '../../lib/node/services/sources/status.js';
 import { buildRelease, isInCheckout, RELEASES } from '../compat/releases.js';
 import { testsThatNeed } from '../needs.js';
+import { Embedded } from './embedded.js';
 
 const PATIENCE_MS = 90_000;
 
@@ -111,8 +112,43 @@ export class Reading {
   }
 }
 
+/** The tests for the servers that keep the position themselves. */
+export function testSavedPosition(queue: () => TestedQueue): void {
+  for (const start of ['beginning', 'now'] as const) {
+    testWithServers(`a restart without data repeats and skips nothing, with start: ${start}`, async (t) => {
+      const source = { ...(await queue().create(`from_${start}`)), start } as SourceOptions;
+      for (const n of [1, 3, 5]) {
+        const reader = await Embedded.start(t, source);
+        await queue().write(source.name, orders(n));
+        t.deepEqual(await reader.upTo(n), n === 1 ? [1] : [n - 1, n]);
+        await reader.node.close({ drain: n === 1 });
+        await queue().write(source.name, orders(n + 1));
+      }
+    });
+  }
+}
+
 /** The tests that are the same for all servers. */
 export function testAsEverySource(queue: () => TestedQueue): void {
+  testWithServers('start: now skips the entries from before the node started, and only the first time', async (t) => {
+    const source = { ...(await queue().create('newest')), start: 'now' } as SourceOptions;
+    await queue().write('newest', orders(1, 2));
+    const reading = await Reading.start(t, source);
+    await queue().write('newest', orders(3));
+    await reading.upTo(3);
+    await reading.whileStopped(() => queue().write('newest', orders(4)));
+    t.deepEqual(await reading.upTo(4), [3, 4]);
+    t.like(await reading.statusWhen(({ lag }) => lag === 0), { losses: 0 });
+  });
+
+  testWithServers('start: now skips nothing of a queue that is created after the node has started', async (t) => {
+    const source = JSON.stringify(await queue().create('present')).replaceAll('present', 'future');
+    const reader = await Embedded.start(t, { ...JSON.parse(source), start: 'now' });
+    await queue().create('future');
+    await queue().write('future', orders(1));
+    t.deepEqual(await reader.upTo(1), [1]);
+  });
+
   testWithServers('a refused login is retried and shown, without the password', async (t) => {
     const source = await queue().create('refused');
     const url = (source as { url: string }).url.replace('sesame', 'hunter2');

@@ -8,7 +8,16 @@ import { QUEUES, RedisQueue } from '../../bench/sources/queues.js';
 import { startRedis } from '../../bench/sources/servers.js';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { Authority } from '../node/process/tls/certificates.js';
-import { NO_HISTORY, numbers, orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
+import {
+  NO_HISTORY,
+  numbers,
+  orders,
+  Reading,
+  shareQueue,
+  testAsEverySource,
+  testSavedPosition,
+  testWithServers,
+} from './reading.js';
 import { Relay } from './relay.js';
 
 const queue = shareQueue(QUEUES.redis);
@@ -197,3 +206,4 @@ testWithServers('a connection that is half open is replaced', async (t) => {
 });
 
 testAsEverySource(queue);
+testSavedPosition(queue);

@@ -39,6 +39,7 @@ const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
 const READ_UNCOMMITTED = 0;
 const READ_COMMITTED = 1;
 const EARLIEST = -2n;
+const UNKNOWN_TOPIC = /^Unknown topic/;
 const FETCH_WAIT_MS = 500;
 /** New partitions and leaders are looked for this often. */
 const METADATA_AGE_MS = 1_000;
@@ -109,6 +110,18 @@ export class TopicConnection {
     this.#onBrokers([...brokers.values()]);
     const { id: topicId, partitions } = topics.get(this.#topic)!;
     return partitions.map(({ leader, leaderEpoch }, index) => ({ topicId, index, leader, leaderEpoch }));
+  }
+
+  /** The offset of each partition before which all transactions have ended. Undefined if the topic does not exist. */
+  async end(): Promise<{ topicId: string; offsets: number[] } | undefined> {
+    try {
+      const { topicId } = (await this.partitions())[0]!;
+      const offsets = await this.#consumer.listOffsets({ topics: [this.#topic], isolationLevel: READ_COMMITTED });
+      return { topicId, offsets: offsets.get(this.#topic)!.map(Number) };
+    } catch (error) {
+      if (UNKNOWN_TOPIC.test((error as Error).message)) return undefined;
+      throw error;
+    }
   }
 
   /** The first offset and the end offset of each of these partitions, by partition index. */

@@ -1,10 +1,11 @@
 /** Reads the committed records of a Kafka topic. It joins no consumer group, because halod stores the offsets itself. */
 import type { KafkaRecord } from '@platformatic/kafka';
-import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
+import type { Connector, QueueBatch, SourceEntry } from '../../config/source.js';
 import type { QueueSettings } from '../connection.js';
 import { type EntryContent, FieldCheck, SAMPLE_ENTRIES } from '../field-check.js';
 import { MARKS_BYTES_MAX, Marks } from '../marks.js';
 import { PageSize } from '../page-size.js';
+import { firstPositionOf } from '../start.js';
 import { type Fetched, kafkaConnector, type TopicConnection, type TopicPartition } from './kafka-connection.js';
 import { endOf, fingerprintOfRecord, PartitionLog, type PartitionPosition, recordsOf } from './kafka-history.js';
 
@@ -33,14 +34,18 @@ const MARKED_PARTITIONS_MAX = 250;
 /** The `topicId` before the first read. */
 const NEVER_READ = '';
 
-export async function topicReader(topic: string, settings: QueueSettings): Promise<Source['read']> {
+export async function topicConnector(topic: string, settings: QueueSettings): Promise<Connector> {
   const connect = await kafkaConnector(topic, settings);
   const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(settings.channel)];
-  return async function* (saved, signal) {
-    const progress = progressOf(saved as TopicPosition | undefined);
-    const isPatient = pageSize.size === 1;
-    const reader = new TopicReader(connect(signal, isPatient), progress, pageSize, fieldCheck);
-    for (;;) yield await reader.next();
+  const firstPosition = await firstPositionOf(settings, (signal) => connect(signal, false).end());
+  return {
+    async *read(given, signal) {
+      const saved = given as TopicPosition | undefined;
+      const progress = progressOf(saved?.topicId === undefined ? await firstPosition(signal) : saved);
+      const isPatient = pageSize.size === 1;
+      const reader = new TopicReader(connect(signal, isPatient), progress, pageSize, fieldCheck);
+      for (;;) yield await reader.next();
+    },
   };
 }
 

@@ -25,6 +25,10 @@ export interface OutboxPosition extends ReadIds {
   /** The columns that are part of the fingerprints; undefined if the marks have yet to be created. */
   readonly fields: string | undefined;
   readonly marks: Marks;
+  /** The rows up to this id were not read, because of `start: 'now'`. */
+  readonly skipped?: string;
+  /** How often the table has gone back in its history. */
+  readonly forks?: number;
 }
 
 export type SavedPosition = Pick<OutboxPosition, 'table' | 'last' | 'gaps' | 'file' | 'digest'> &
@@ -43,8 +47,8 @@ export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPos
   const fields = String(table.fields);
   const nothingRead = { last: '0', gaps: [], file: '', digest: '' };
   const beginning = { ...nothingRead, life: undefined, origin: undefined, top: '0', swept: '0' };
-  if (saved?.table !== table.name || saved.last === '0')
-    return { ...beginning, table: table.name, fields, marks: Marks.empty() };
+  if (saved === undefined || saved.last === '0')
+    return { ...beginning, table: table.name, fields, marks: Marks.empty(), forks: saved?.forks ?? 0 };
   const position = { ...beginning, top: saved.last, ...saved };
   if (saved.fields === fields) return { ...position, fields, marks: Marks.from(saved.marks!) };
   // the marks are missing or cover other columns, so only the data of the last row can be checked
@@ -107,7 +111,10 @@ export class HistoryCheck {
     const gaps = checked.gaps.filter(([, to]) => BigInt(to) < BigInt(last));
     const digest = (await this.#table.fingerprintsOf([last])).get(last)?.digest ?? '';
     const marks = last === '0' ? Marks.empty() : fork.validMarks;
-    return { position: await this.#withMarks({ ...checked, last, gaps, digest, top: last, swept: last, marks }), lost };
+    const skipped = BigInt(checked.skipped ?? 0) < BigInt(last) ? (checked.skipped ?? '0') : last;
+    const forks = (checked.forks ?? 0) + 1;
+    const resumed = { ...checked, last, gaps, digest, top: last, swept: last, marks, skipped, forks };
+    return { position: await this.#withMarks(resumed), lost };
   }
 
   async #lookUp(marks: readonly Mark[]): Promise<MarkFinding[]> {

@@ -1,9 +1,9 @@
 /** The queries with which postgres.ts reads an outbox. */
 import { PUBLIC_LIMITS } from '../../base/public-limits.js';
-import { Unreadable } from '../../config/source-fields.js';
+import { parseWithoutRounding, Unreadable } from '../../config/source-fields.js';
 import { type EntryContent, SAMPLE_ENTRIES } from '../field-check.js';
 import { fingerprintOf } from '../marks.js';
-import type { ReadIds } from './id-gaps.js';
+import type { IdGap, ReadIds } from './id-gaps.js';
 import type { PostgresConnection, Row } from './postgres-connection.js';
 
 export interface RowFingerprints {
@@ -38,21 +38,41 @@ export interface ServerIdentity {
   readonly origin: string | null;
 }
 
+/** Which rows may be deleted. */
+export interface ReadRows {
+  /** The rows' ids are above `after`, at most `upTo`, and in none of the `gaps`. */
+  readonly after: bigint;
+  readonly upTo: bigint;
+  readonly gaps: readonly IdGap[];
+  /** The `life` of a page, in which the ids mean these rows. */
+  readonly life: string;
+  /** Transactions that saved a position. A row that was written after one of them has reused its id. */
+  readonly writtenBefore: readonly string[];
+}
+
 interface TableFacts {
   /** With its schema, and quoted where SQL needs that. */
   readonly name: string;
+  readonly schema: string;
+  readonly role: string;
   readonly sequence: string | null;
   readonly columns: readonly string[];
+  readonly array_columns: readonly string[];
+  readonly json_columns: readonly string[];
   readonly is_jsonb: boolean;
   readonly is_in_order: boolean;
   readonly is_standby: boolean;
 }
 
+const columnsOf = (type: string): string =>
+  `array(select attname::text from pg_attribute join pg_type t on t.oid = atttypid where attrelid = c.oid and attnum > 0 and ${type})`;
+
 /** The sequence is the one in the default of `id`, which the column need not own, or else the one of its identity. */
 const describe = (table: string): string => `
 select to_json(facts) from (
   select format('%I.%I', nspname, relname) as name, columns, sequence, seqincrement = 1 and seqcache = 1 as is_in_order,
-    pg_is_in_recovery() as is_standby,
+    quote_ident(nspname) as schema, quote_ident(current_user) as role, pg_is_in_recovery() as is_standby,
+    ${columnsOf("typcategory = 'A'")} as array_columns, ${columnsOf("typname in ('json', 'jsonb')")} as json_columns,
     exists (select from pg_attribute where attrelid = c.oid and attname = 'data' and atttypid = 'jsonb'::regtype) as is_jsonb
   from pg_class c
   join pg_namespace n on n.oid = relnamespace
@@ -89,6 +109,8 @@ const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*"?)| /g;
 const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
 const NO_FIELDS = {};
 const FACT_COLUMNS = 4;
+/** An array may name thousands of channels, so a page of such rows is smaller. */
+const ARRAY_ROWS_MAX = 64;
 const LOCK_NOT_AVAILABLE = '55P03';
 /** The class of errors that a value causes, such as bytes that are not valid in UTF-8. */
 const DATA_EXCEPTION = '22';
@@ -99,11 +121,18 @@ export function isDataException(error: unknown): boolean {
 
 export class OutboxTable {
   readonly name: string;
+  /** The table's schema and the source's role, quoted where SQL needs that. */
+  readonly schema: string;
+  readonly role: string;
   readonly sequence: string;
   readonly columns: readonly string[];
   /** The `{field}` placeholders of the source's `channel` that are columns. */
   readonly fields: readonly string[];
+  readonly pageSizeMax: number;
   readonly #connection: PostgresConnection;
+  /** The fields that arrive as JSON, and may be arrays. */
+  readonly #jsonFields: readonly string[];
+  readonly #lifeSql: string;
   readonly #isJsonb: boolean;
   readonly #literals: { readonly table: string; readonly sequence: string };
   readonly #jsonSql: string;
@@ -136,6 +165,8 @@ export class OutboxTable {
     messageSize: number,
   ) {
     this.name = facts.name;
+    this.schema = facts.schema;
+    this.role = facts.role;
     this.sequence = facts.sequence!;
     this.columns = facts.columns;
     this.fields = fields.filter((field) => facts.columns.includes(field));
@@ -144,8 +175,14 @@ export class OutboxTable {
     this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
     // the text of jsonb has a space after each comma and colon, so it may be half again as long as what the app wrote
     this.#jsonSql = `coalesce(left(data::text, ${2 * messageSize}), 'null')`;
-    this.#fieldsSql = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
-    this.#hashesSql = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#fieldsSql})::text)`}`;
+    this.#lifeSql = `concat(pg_relation_filenode(${this.#literals.sequence}), ' ', extract(epoch from pg_postmaster_start_time()))`;
+    this.#jsonFields = this.fields.filter((field) => [...facts.array_columns, ...facts.json_columns].includes(field));
+    this.pageSizeMax = this.#jsonFields.length > 0 ? ARRAY_ROWS_MAX : Number.POSITIVE_INFINITY;
+    const texts = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
+    this.#fieldsSql = this.fields.map((field, i) =>
+      facts.array_columns.includes(field) ? `to_json(t.${connection.identifier(field)}::text[])::text` : texts[i]!,
+    );
+    this.#hashesSql = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${texts})::text)`}`;
   }
 
   /**
@@ -153,21 +190,20 @@ export class OutboxTable {
    * @throws Error if row-level security may hide rows
    */
   async read({ last, gaps }: ReadIds, limit: number, unreadable?: Error): Promise<OutboxPage> {
-    const { table, sequence } = this.#literals;
+    const { table } = this.#literals;
     const wanted = last === ID_MAX ? gaps : [...gaps, [String(BigInt(last) + 1n), ID_MAX]];
-    const [lows, highs] = [0, 1].map((end) => bigints(wanted.map((range) => range[end]!)));
     const values = unreadable === undefined ? [this.#jsonSql, ...this.#fieldsSql] : [];
     // the outer join returns the facts even without rows, and `offset 0` keeps the planner from inlining their subquery
     const rows = await this.#query(`
       select facts.*, page.* from (
-        select concat(pg_relation_filenode(${sequence}), ' ', extract(epoch from pg_postmaster_start_time())),
+        select ${this.#lifeSql},
           row_security_active(${table}), (select coalesce(max(id), 0) from ${this.name}),
           (select concat(id, ' ', xmin) from ${this.name} where id <= ${BigInt(last)} order by id desc limit 1)
         offset 0
       ) facts left join (
         select ${['t.id::bigint', this.#hashesSql, ...values]}
         from (
-          select t.* from unnest(${lows}, ${highs}) wanted (low, high) cross join lateral (
+          select t.* from ${rangesOf(wanted)} wanted (low, high) cross join lateral (
             select xmin, * from ${this.name} where id between wanted.low and wanted.high order by id limit ${limit}
           ) t order by t.id limit ${limit}
         ) t
@@ -214,8 +250,49 @@ export class OutboxTable {
     return rows.map(([writer]) => writer!);
   }
 
+  /** 0 if the table is empty. */
+  async newestId(): Promise<bigint> {
+    return BigInt((await this.#queryValue(`select max(id) from ${this.name}`)) ?? 0);
+  }
+
   async hasRowBefore(id: string): Promise<boolean> {
     return (await this.#queryValue(`select min(id) < ${BigInt(id)} from ${this.name}`)) === 't';
+  }
+
+  async hasRowBetween(from: bigint, to: bigint): Promise<boolean> {
+    const query = `select min(id) <= ${to} from ${this.name} where id >= ${from}`;
+    return (await this.#queryValue(query)) === 't';
+  }
+
+  /** The newest ranges of missing ids below `id`, in rising order. It looks at `rowsMax` rows. */
+  async gapsBelow(id: bigint, gapsMax: number, rowsMax: number): Promise<IdGap[]> {
+    const rows = await this.#query(`
+      select before + 1, id - 1 from (
+        select id, coalesce(lead(id) over (order by id desc), 0) as before
+        from ${this.name} where id between 1 and ${id} order by id desc limit ${rowsMax}
+      ) newest where before + 1 < id order by id desc limit ${gapsMax}`);
+    return rows.map(([from, to]): IdGap => [from!, to!]).reverse();
+  }
+
+  async mayDelete(): Promise<boolean> {
+    return (await this.#queryValue(`select has_table_privilege(${this.#literals.table}::text, 'delete')`)) === 't';
+  }
+
+  /** Deletes at most `limit` rows, oldest first. Returns how many. @throws Error if a policy keeps them */
+  async deleteRead(limit: number, { after, upTo, gaps, life, writtenBefore }: ReadRows): Promise<number> {
+    const [counts] = await this.#query(`
+      with due as (
+        select id from ${this.name} t
+        where id > ${after} and id <= ${upTo} and ${this.#lifeSql} = ${this.#connection.literal(life)}
+          and not exists (select from ${rangesOf(gaps)} gap (low, high) where t.id between low and high)
+          and age(t.xmin) not between 0 and greatest(${writtenBefore.map((xmin) => `age('${BigInt(xmin)}'::xid)`)}) - 1
+        order by id limit ${limit}
+      ), deleted as (delete from ${this.name} where id = any(array(select id from due)) returning 1)
+      select (select count(*) from due), (select count(*) from deleted), row_security_active(${this.#literals.table})`);
+    const [due, deleted, hasPolicies] = counts!;
+    if (hasPolicies === 't' && due !== '0' && deleted === '0')
+      throw new Error(`row-level security keeps the rows of ${this.name}; add a policy FOR DELETE USING (true)`);
+    return Number(deleted);
   }
 
   /** The fingerprints of those rows that exist, in the order of their ids. */
@@ -262,10 +339,15 @@ export class OutboxTable {
   #rowOf([id, xmin, digest, fieldsHash, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
     const row = { id: id!, ...fingerprintsOf([xmin!, digest!, fieldsHash!]), json: text!, fields: NO_FIELDS };
     if (unreadable !== undefined) return { ...row, json: new Unreadable(unreadable.message) };
-    if (this.fields.length > 0) row.fields = Object.fromEntries(this.fields.map((field, i) => [field, values[i]]));
+    if (this.fields.length > 0)
+      row.fields = Object.fromEntries(this.fields.map((field, i) => [field, this.#fieldOf(field, values[i]!)]));
     if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
       row.json = row.json.replace(STRING_OR_SPACE, '$1');
     return row;
+  }
+
+  #fieldOf(field: string, text: string | null): unknown {
+    return this.#jsonFields.includes(field) && text?.trimStart().startsWith('[') ? parseWithoutRounding(text) : text;
   }
 
   async #queryValue(query: string): Promise<string | null> {
@@ -293,6 +375,10 @@ async function queryTable(connection: PostgresConnection, table: string, text: s
 
 function fingerprintsOf([xmin, digest, fieldsHash]: Row): RowFingerprints {
   return { xmin: xmin!, digest: digest!, fingerprint: fingerprintOf([digest! + fieldsHash]) };
+}
+
+function rangesOf(ranges: readonly (readonly string[])[]): string {
+  return `unnest(${[0, 1].map((end) => bigints(ranges.map((range) => range[end]!)))})`;
 }
 
 function bigints(ids: readonly string[]): string {

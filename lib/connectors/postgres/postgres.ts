@@ -7,14 +7,17 @@
  * other rows.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
+import type { Connector, QueueBatch, SourceEntry } from '../../config/source.js';
 import { fieldsIn } from '../../config/source-fields.js';
 import { checkVersions } from '../../libraries/versions.js';
 import { explainMissing } from '../client-library.js';
 import { checkParameters, parameterOf, QueueServers, type QueueSettings } from '../connection.js';
 import { FieldCheck } from '../field-check.js';
 import { PageSize } from '../page-size.js';
+import { firstPositionOf } from '../start.js';
 import { type IdGap, isWithin, type ReadIds, withId, withoutWidest } from './id-gaps.js';
+import { OutboxStore } from './outbox-store.js';
+import { findReader, PositionsTable } from './positions-table.js';
 import { addressesOf, PARAMETERS, PostgresConnection, SCHEMA_PARAMETERS } from './postgres-connection.js';
 import { HistoryCheck, markOf, type OutboxPosition, positionOf, type SavedPosition } from './postgres-history.js';
 import {
@@ -40,45 +43,91 @@ const GAPS_MAX = 300;
 const WATCHED_GAPS = 20;
 const SWEEP_INTERVAL_MS = 100;
 const TABLE_CHECK_MS = 1_000;
+/** With `start: 'now'`, the ids of open transactions are looked for among this many of the newest rows. */
+const START_ROWS_MAX = 100_000;
+const UNDEFINED_TABLE = '42P01';
+const UNDEFINED_SCHEMA = '3F000';
 
-export async function outboxReader(table: string, settings: QueueSettings): Promise<Source['read']> {
+export async function outboxConnector(table: string, settings: QueueSettings): Promise<Connector> {
   const { default: pg } = await import(/* webpackIgnore: true */ 'pg').catch(explainMissing('PostgreSQL', 'pg@8'));
   const { url, channel, messageSize } = settings;
   checkVersions('pg');
   checkParameters(settings, PARAMETERS);
   const servers = new QueueServers(addressesOf(url));
   const [pageSize, fieldCheck] = [new PageSize(messageSize), new FieldCheck(channel)];
-  return async function* (given, signal) {
-    const saved = given as SavedPosition | undefined;
-    const outbox = await servers.connect(signal, async (address) => {
+  /** The table that the source has read, for the store to find the same one. */
+  let formerTable: string | undefined;
+  const connect = (signal: AbortSignal) =>
+    servers.connect(signal, async (address) => {
       const connection = await PostgresConnection.open(pg, url, address, signal);
       try {
-        const name = await nameOf(connection, table, saved, settings);
-        return await OutboxTable.open(connection, name, fieldsIn(channel), messageSize);
+        const name = await nameOf(connection, table, formerTable, settings);
+        const outbox = await OutboxTable.open(connection, name, fieldsIn(channel), messageSize);
+        return { outbox, positions: new PositionsTable(connection, outbox) };
       } catch (error) {
         connection.close();
         throw error;
       }
     });
-    const reader = new OutboxReader(outbox, positionOf(outbox, saved), pageSize, fieldCheck);
-    for (let batch = await reader.next(); batch !== null; batch = await reader.next()) {
-      yield batch;
-      if (!reader.hasMore) await delay(POLL_INTERVAL_MS, undefined, { signal });
-    }
+  const firstPosition = await firstPositionOf(settings, (signal) =>
+    connect(signal).then(({ outbox }) => endOf(outbox), noTableOrThrow),
+  );
+  return {
+    async *read(given, signal) {
+      const ofCluster = given as SavedPosition | undefined;
+      formerTable = ofCluster?.table;
+      const { outbox, positions } = await connect(signal);
+      const stored = findReader((await positions.read()).readers, settings)?.position;
+      const isKnown = ofCluster?.table === outbox.name;
+      const position = positionOf(outbox, isKnown ? ofCluster : (stored ?? (await firstPosition(signal))));
+      // the position is saved before any row is read, so that other sources leave the rows to this one
+      if (!isKnown) yield { entries: [], position };
+      // `deleteAfter` spares the rows after the stored position, but may have taken earlier ones, as from a restored cluster
+      const sparedAfter = stored === undefined ? await outbox.newestId() : BigInt(stored.last);
+      const isCleanedUp = async (id: bigint): Promise<boolean> => {
+        const { readers } = await positions.read();
+        const isSpared = id > sparedAfter && findReader(readers, settings) !== undefined;
+        return isSpared && readers.some(({ readTimes }) => readTimes !== null);
+      };
+      const reader = new OutboxReader(outbox, position, pageSize, fieldCheck, isCleanedUp);
+      for (let batch = await reader.next(); batch !== null; batch = await reader.next()) {
+        yield batch;
+        if (!reader.hasMore) await delay(POLL_INTERVAL_MS, undefined, { signal });
+      }
+    },
+    async openStore(signal) {
+      const { outbox, positions } = await connect(signal);
+      return new OutboxStore(outbox, positions, settings);
+    },
   };
+}
+
+/** The position after the rows that are committed. Open transactions may yet commit rows with lower ids. */
+async function endOf(outbox: OutboxTable): Promise<SavedPosition> {
+  const { life, newestId } = await outbox.read({ last: '0', gaps: [] }, 0);
+  const last = String(newestId);
+  const gaps =
+    (await outbox.writers()).length > 0 ? await outbox.gapsBelow(newestId, GAPS_MAX / 2, START_ROWS_MAX) : [];
+  const digest = (await outbox.fingerprintsOf([last])).get(last)?.digest ?? '';
+  return { table: outbox.name, last, gaps, file: life.split(' ')[0]!, digest, skipped: last };
+}
+
+/** All rows of a table that is created later are new. */
+function noTableOrThrow(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== UNDEFINED_TABLE && error.code !== UNDEFINED_SCHEMA) throw error;
 }
 
 /** Looks for a table without a schema in the schemas of the URL. */
 async function nameOf(
   connection: PostgresConnection,
   table: string,
-  saved: SavedPosition | undefined,
+  formerTable: string | undefined,
   { url, warn }: QueueSettings,
 ): Promise<string> {
   const schemas = parameterOf(url, ...SCHEMA_PARAMETERS);
   if (schemas === undefined || table.replace(/"[^"]*"/g, '').includes('.')) return table;
   const names = schemas.split(',').map((schema) => `${connection.identifier(schema.trim())}.${table}`);
-  const oids = [...names, table, saved?.table ?? names[0]!].map(
+  const oids = [...names, table, formerTable ?? names[0]!].map(
     (name) => `to_regclass(${connection.literal(name)})::oid`,
   );
   const [found] = await connection.query(`select ${oids}`);
@@ -87,7 +136,7 @@ async function nameOf(
   const wasReadWithoutSchema = savedOid !== null && savedOid === unqualifiedOid;
   if (name !== undefined || !wasReadWithoutSchema) return name ?? names[0]!;
   // 1.0.0-rc.2 ignored the parameter
-  warn(`the schema of the URL has no table ${table}, so ${saved!.table} is read as before`);
+  warn(`the schema of the URL has no table ${table}, so ${formerTable} is read as before`);
   return table;
 }
 
@@ -95,6 +144,8 @@ class OutboxReader {
   readonly #table: OutboxTable;
   readonly #pageSize: PageSize;
   readonly #fieldCheck: FieldCheck;
+  /** Whether `deleteAfter` explains that no row precedes this missing id. */
+  readonly #isCleanedUp: (id: bigint) => Promise<boolean>;
   #position: OutboxPosition;
   /** The server that answered the first read. `life` changes when it or the sequence is restarted or replaced. */
   #firstServer: ({ readonly life: string } & ServerIdentity) | undefined;
@@ -107,7 +158,14 @@ class OutboxReader {
   #nextTableCheckAt = 0;
   #hasMore = false;
 
-  constructor(table: OutboxTable, position: OutboxPosition, pageSize: PageSize, fieldCheck: FieldCheck) {
+  constructor(
+    table: OutboxTable,
+    position: OutboxPosition,
+    pageSize: PageSize,
+    fieldCheck: FieldCheck,
+    isCleanedUp: (id: bigint) => Promise<boolean>,
+  ) {
+    this.#isCleanedUp = isCleanedUp;
     this.#table = table;
     this.#position = position;
     this.#pageSize = pageSize;
@@ -153,7 +211,8 @@ class OutboxReader {
 
   /** The server refuses a whole page for one value that it cannot send, so pages shrink until that row is alone. */
   async #read(): Promise<{ page: OutboxPage; isFull: boolean }> {
-    const read = async (size: number, unreadable?: Error) => {
+    const read = async (wanted: number, unreadable?: Error) => {
+      const size = Math.min(wanted, this.#table.pageSizeMax);
       const page = await this.#table.read(this.#position, size, unreadable);
       return { page, isFull: page.rows.length === size };
     };
@@ -254,6 +313,7 @@ class OutboxReader {
     // most gaps are rollbacks; a clean-up removes the oldest rows first, so it leaves no row before its gap
     if (firstUnswept === undefined || firstUnswept[0] === '1' || (await this.#table.hasRowBefore(firstUnswept[0])))
       return undefined;
+    if (await this.#isCleanedUp(BigInt(firstUnswept[0]))) return undefined;
     return `the ids ${firstUnswept[0]} to ${firstUnswept[1]} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
   }
 }

@@ -3,12 +3,14 @@
  * count of the entries before it, and each read compares that count with the stream's own counters.
  */
 import { isUtf8 } from 'node:buffer';
-import type { QueueBatch, Source } from '../../config/source.js';
+import type { Connector, QueueBatch } from '../../config/source.js';
 import type { QueueSettings } from '../connection.js';
 import { type EntryContent, FieldCheck, SAMPLE_ENTRIES } from '../field-check.js';
 import { type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from '../marks.js';
 import { PageSize } from '../page-size.js';
+import { firstPositionOf } from '../start.js';
 import { databaseOf, type RedisConnection, type RedisRole, redisConnector } from './redis-connection.js';
+import { StreamStore } from './stream-store.js';
 
 /** The positions of 1.0.0-rc.2 have only the first four fields. */
 interface StreamPosition {
@@ -53,17 +55,35 @@ const REPLACED_REPORT = 'the stream was deleted or has lost its newest entries; 
 const UNCHECKED_CAVEAT =
   'cannot check whether the server is a replica that has lost its primary; allow the command ROLE';
 
-export async function streamReader(stream: string, settings: QueueSettings): Promise<Source['read']> {
+export async function streamConnector(stream: string, settings: QueueSettings): Promise<Connector> {
   const connect = await redisConnector(stream, settings);
   const [pageSize, fieldCheck] = [new PageSize(settings.messageSize), new FieldCheck(settings.channel)];
   const hasDbParameter = settings.url.path === '' && databaseOf(settings.url) !== 0;
-  return async function* (saved, signal) {
-    const position = positionOf(stream, saved as StreamPosition | undefined, hasDbParameter);
-    const reader = new StreamReader(await connect(signal), position, pageSize, fieldCheck);
-    for (;;) {
-      yield await reader.next();
-      await reader.waitForEntries();
-    }
+  const firstPosition = await firstPositionOf(settings, async (signal): Promise<StreamPosition | undefined> => {
+    const { lastId: id, added: count } = await infoAt(await connect(signal), stream);
+    if (id === BEFORE_ALL) return undefined;
+    return { ...beginningOf(stream, 0), id, count, marks: Marks.empty(1).with(id, ANY_FINGERPRINT) };
+  });
+  return {
+    async *read(given, signal) {
+      const connection = await connect(signal);
+      let saved = given as StreamPosition | undefined;
+      const isKnown = saved?.stream === stream;
+      if (!isKnown) {
+        const stored = (await new StreamStore(connection, stream, settings).load()) as StreamPosition | undefined;
+        saved = stored ?? (await firstPosition(signal)) ?? saved;
+      }
+      const position = positionOf(stream, saved, hasDbParameter);
+      if (!isKnown) yield { entries: [], position };
+      const reader = new StreamReader(connection, position, pageSize, fieldCheck);
+      for (;;) {
+        yield await reader.next();
+        await reader.waitForEntries();
+      }
+    },
+    async openStore(signal) {
+      return new StreamStore(await connect(signal), stream, settings);
+    },
   };
 }
 
@@ -103,7 +123,7 @@ class StreamReader {
       this.#roleCheckAt = performance.now() + ROLE_CHECK_MS;
       this.#role = await this.#connection.role();
     }
-    const info = await this.#info();
+    const info = await infoAt(this.#connection, this.#stream);
     const from = this.#position;
     const hasGoneBack = info.added < (from.count ?? 0) || (info !== NO_STREAM && isBefore(info.lastId, from.id));
     const hasUnread = isBefore(from.id, info.lastId);
@@ -128,10 +148,6 @@ class StreamReader {
   async waitForEntries(): Promise<void> {
     const command = ['XREAD', 'COUNT', '1', 'BLOCK', String(BLOCK_MS), 'STREAMS', this.#stream, this.#position.id];
     if (!this.#hasMore) await this.#connection.send(command);
-  }
-
-  #info(): Promise<StreamInfo> {
-    return this.#connection.send<unknown[]>(['XINFO', 'STREAM', this.#stream]).then(infoOf, noStreamOrThrow);
   }
 
   /** Reads only up to `lastId`, so that the page agrees with the counters. */
@@ -174,11 +190,15 @@ class StreamReader {
   async #lookUp(marks: readonly Mark[], mayCatchUp: boolean): Promise<MarkFinding[]> {
     const entries = await Promise.all(marks.map(({ place }) => this.#entryAt(place)));
     // read the counters last, so that they account for whatever was trimmed meanwhile
-    const info = await this.#info();
+    const info = await infoAt(this.#connection, this.#stream);
     return marks.map((mark, i) =>
       mayCatchUp && entries[i] === undefined ? 'gone' : findingOf(mark, entries[i], info),
     );
   }
+}
+
+function infoAt(connection: RedisConnection, stream: string): Promise<StreamInfo> {
+  return connection.send<unknown[]>(['XINFO', 'STREAM', stream]).then(infoOf, noStreamOrThrow);
 }
 
 function noStreamOrThrow(error: Error): StreamInfo {

@@ -165,7 +165,8 @@ export class GracefulStop {
     // checked again, because a node may have joined meanwhile
     if (hasPeers(this.#core)) return this.#drainOnce();
     this.#warnOfLastCopy();
-    await this.#parts.listeners.finishRequests();
+    // a source finishes its batch while the core still runs
+    await Promise.all([this.#lifecycle.run.opened.sources?.stop(), this.#parts.listeners.finishRequests()]);
     return this.#lifecycle.stop();
   }
 

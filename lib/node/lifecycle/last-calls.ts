@@ -46,8 +46,7 @@ export class LastCalls {
   async #letGo(): Promise<void> {
     const { listeners, pinger, scheduler, node, unreached } = this.#parts;
     const { opened, links } = this.#run();
-    opened.sources?.stop();
-    await listeners.finishRequests();
+    await Promise.all([opened.sources?.stop(), listeners.finishRequests()]);
     if (this.#phase === 'ended') return;
     pinger.shutDown();
     unreached.reportAll();

@@ -13,7 +13,7 @@ export async function stopParts(
   gracefulStop: GracefulStop,
 ): Promise<void> {
   gracefulStop.giveUpAppWork();
-  run?.opened.sources?.stop();
+  const positionsSaved = run?.opened.sources?.stop();
   parts.silentWriters.stop();
   parts.groups.stop();
   parts.trend.stop();
@@ -24,6 +24,7 @@ export async function stopParts(
   // after a drain the connections are closed last, because `halod drain` waits on one until --data is unlocked
   const wasDrained = gracefulStop.hasDrainBegun;
   if (!wasDrained) await parts.listeners.close();
+  await positionsSaved;
   await parts.accessControl.revoker.close();
   await startup.releaseFiles();
   parts.unreached.reportAll();

@@ -11,12 +11,15 @@ import { type Checkpoint, Checkpoints, INLINE_BYTES_MAX, type SourceProgress } f
 import { DeadLetters } from './dead-letters.js';
 import type { SourceMessage } from './message.js';
 import { NumberedPublisher, type Unpublished } from './numbered-publisher.js';
+import { PositionKeeper } from './position-keeper.js';
 import { type Item, ReadAhead } from './read-ahead.js';
 import type { SourceStatus } from './status.js';
 
 /** After this time without entries, a checkpoint records that the last batch is complete. */
 const IDLE_MS = 250;
 const STATUS_INTERVAL_MS = 500;
+/** A stop waits this long for the last position to be saved in the queue. */
+const LAST_SAVE_MS = 3_000;
 
 export interface SourceContext extends PublishContext {
   readonly options: NodeOptions;
@@ -38,6 +41,12 @@ export class SourceRun {
   readonly #deadLetters: DeadLetters;
   readonly #reader: ReadAhead;
   readonly #publisher: NumberedPublisher;
+  /** Undefined if the queue keeps no position. */
+  readonly #keeper: PositionKeeper | undefined;
+  /** Resolves once the keeper has saved its last position. */
+  #keeping: Promise<void> | undefined;
+  #publishing: Promise<void> | undefined;
+  #stopping: Promise<void> | undefined;
   #progress: SourceProgress = { skipped: 0, losses: 0, notice: null };
   #inFlight = 0;
   /** Why the cluster does not accept the messages in flight; null while it does. */
@@ -56,6 +65,13 @@ export class SourceRun {
       this.#waitingReason = why;
     };
     this.#publisher = new NumberedPublisher(context, { onWaiting }, signal);
+    this.#keeper =
+      source.openStore &&
+      new PositionKeeper(source.openStore, {
+        isQueueFailing: () => this.#reader.failure !== null,
+        describe: (error) => listener.describe(error),
+        warn: (text) => listener.warn(text, text),
+      });
   }
 
   get status(): SourceStatus {
@@ -64,7 +80,7 @@ export class SourceRun {
     let state: SourceStatus['state'] = hasAnswered ? 'running' : 'starting';
     if (this.#waitingReason !== null) state = 'waiting';
     else if (failure !== null) state = 'retrying';
-    const remarks = caveat === undefined ? notice : [notice, caveat].filter(Boolean).join('. ');
+    const remarks = [notice, caveat, this.#keeper?.caveat].filter(Boolean).join('. ') || null;
     const error = this.#waitingReason ?? (failure === null ? remarks : this.#listener.describe(failure));
     const node = this.#context.core.id;
     return { name: this.#name, node, state, lag: lag === null ? null : lag + this.#inFlight, error, skipped, losses };
@@ -76,6 +92,7 @@ export class SourceRun {
 
   /** Never resolves. Rejects once the run is stopped, or a checkpoint cannot be stored. */
   async run(): Promise<void> {
+    this.#keeping = this.#keeper?.run();
     const last = await this.#checkpoints.open(this.status);
     if (last === undefined) this.#checkIsNew();
     else this.#progress = { position: last.position, skipped: last.skipped, losses: last.losses, notice: last.notice };
@@ -88,8 +105,22 @@ export class SourceRun {
     ]);
   }
 
-  stop(): void {
+  /** Stops at once. Resolves when the queue has the position after the last batch, or has not answered in time. */
+  stop(): Promise<void> {
     this.#stopped.abort();
+    this.#stopping ??= this.#keeper === undefined ? Promise.resolve() : this.#saveLast(this.#keeper);
+    return this.#stopping;
+  }
+
+  async #saveLast(keeper: PositionKeeper): Promise<void> {
+    const { promise: timedOut, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, LAST_SAVE_MS);
+    // the messages that were sent may still be stored
+    await Promise.race([Promise.allSettled([this.#publishing]), timedOut]);
+    keeper.finish();
+    await Promise.race([this.#keeping, timedOut]);
+    clearTimeout(timer);
+    keeper.giveUp();
   }
 
   /** Throws if a checkpoint may exist on failed nodes, because reading from the beginning would repeat the whole queue. */
@@ -101,12 +132,12 @@ export class SourceRun {
   }
 
   async #keepPublishing(first: Checkpoint): Promise<never> {
-    await this.#publish(first);
+    await this.#publishBatch(first);
     for (let isLastCheckpointEmpty = false; ;) {
       const items = await this.#reader.take(IDLE_MS);
       if (items.length === 0 && isLastCheckpointEmpty) continue;
       const messages = this.#advance(items);
-      await this.#publish(this.#checkpointOf(messages));
+      await this.#publishBatch(this.#checkpointOf(messages));
       isLastCheckpointEmpty = messages.length === 0;
     }
   }
@@ -127,6 +158,11 @@ export class SourceRun {
 
   #checkpointOf(messages: readonly SourceMessage[]): Checkpoint {
     return { ...this.#progress, ...this.#publisher.assignNumbers(messages) };
+  }
+
+  #publishBatch(checkpoint: Checkpoint): Promise<void> {
+    this.#publishing = this.#publish(checkpoint).then(() => this.#keeper?.onPublished(checkpoint.position));
+    return this.#publishing;
   }
 
   async #publish(checkpoint: Checkpoint): Promise<void> {

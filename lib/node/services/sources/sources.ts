@@ -2,6 +2,7 @@
  * Runs each source while this node owns its channel `#source:NAME`. So a source needs no leader, and moves with its slot. This
  * folder is loaded only if a source is configured.
  */
+import type { NodeOptions } from '../../../config/options.js';
 import type { Source, SourceOptions } from '../../../config/source.js';
 import { channelOfSource, Replaced, readStatus } from './checkpoints.js';
 import { describeFailure } from './redaction.js';
@@ -23,7 +24,7 @@ export class Sources implements SourceList {
         describe: (error) => describeFailure(error, options),
         warn: (text, kind) => warn(`source ${options.name}: ${text}`, `source ${options.name} ${kind}`),
       };
-      return new Supervisor(context, await sourceOf(options, context.options.messageSize, listener), listener);
+      return new Supervisor(context, await sourceOf(options, context.options, listener), listener);
     };
     return new Sources(await Promise.all(context.options.sources.map(supervise)));
   }
@@ -34,7 +35,7 @@ export class Sources implements SourceList {
 
   /** Must be called whenever the node has a new core. */
   start(): void {
-    this.stop();
+    void this.stop();
     this.#timer = setInterval(() => {
       for (const supervisor of this.#supervisors) supervisor.check();
     }, OWNER_CHECK_MS);
@@ -48,18 +49,19 @@ export class Sources implements SourceList {
     return this.#supervisors.flatMap(({ localStatus }) => localStatus ?? []);
   }
 
-  stop(): void {
+  /** Stops at once. Resolves when the queues have the last positions, which takes a few seconds at most. */
+  async stop(): Promise<void> {
     clearInterval(this.#timer);
-    for (const supervisor of this.#supervisors) supervisor.stop();
+    await Promise.all(this.#supervisors.map((supervisor) => supervisor.stop()));
   }
 }
 
-async function sourceOf(options: SourceOptions, messageSize: number, listener: RunListener): Promise<Source> {
-  const isAppsOwnSource = 'read' in options;
-  if (isAppsOwnSource) return options;
+async function sourceOf(options: SourceOptions, nodeOptions: NodeOptions, listener: RunListener): Promise<Source> {
   const { name, channel } = options;
-  const { loadReader } = await import('../../../connectors/load.js');
-  return { name, channel, read: await loadReader(options, messageSize, (text) => listener.warn(text, text)) };
+  const isAppsOwnSource = 'read' in options;
+  if (isAppsOwnSource) return { name, channel, read: (position, signal) => options.read(position, signal) };
+  const { loadConnector } = await import('../../../connectors/load.js');
+  return { name, channel, ...(await loadConnector(options, nodeOptions, (text) => listener.warn(text, text))) };
 }
 
 /** Starts and stops the runs of one source. */
@@ -71,6 +73,8 @@ class Supervisor {
   #run: SourceRun | null = null;
   #failure: string | null = null;
   #restartAt = 0;
+  /** Resolves once the last run that was stopped has saved its position. */
+  #stopping = Promise.resolve();
 
   constructor(context: SourceContext, source: Source, listener: RunListener) {
     this.#context = context;
@@ -103,15 +107,16 @@ class Supervisor {
 
   check(): void {
     const { state, id, channels } = this.#context.core;
-    if ((state !== 'serving' && state !== 'draining') || this.#ownerId !== id) return this.stop();
+    if ((state !== 'serving' && state !== 'draining') || this.#ownerId !== id) return void this.stop();
     const isDue = this.#run === null || (this.#run.isStopped && this.#context.now() >= this.#restartAt);
     if (isDue && channels.isReadable(channelOfSource(this.#source.name))) this.#start();
   }
 
-  stop(): void {
-    this.#run?.stop();
+  stop(): Promise<void> {
+    this.#stopping = this.#run?.stop() ?? this.#stopping;
     this.#run = null;
     this.#failure = null;
+    return this.#stopping;
   }
 
   get #ownerId(): string {
@@ -123,7 +128,7 @@ class Supervisor {
     this.#run = run;
     run.run().catch((error: unknown) => {
       if (run.isStopped) return;
-      run.stop();
+      void run.stop();
       this.#restartAt = this.#context.now() + RESTART_DELAY_MS;
       this.#failure = error instanceof Replaced ? null : this.#listener.describe(error);
       if (this.#failure !== null) this.#listener.warn(`${this.#failure}; trying again`, 'run');

@@ -181,6 +181,7 @@ test('no client or app can read or write the position, and only apps see the sou
 
 test('a mistake in the option is named, and the URL is never shown', async (t) => {
   const good = { name: 'a', url: 'redis://:hunter2@127.0.0.1', stream: 's', channel: 'c' };
+  const table = { name: 'a', url: 'postgres://:hunter2@127.0.0.1', table: 't', channel: 'c' };
   const mistakes: [unknown, RegExp][] = [
     [good, /its value is not a list/],
     [[null], /no\. 1: name must/],
@@ -192,6 +193,12 @@ test('a mistake in the option is named, and the URL is never shown', async (t) =
     [[{ ...good, url: 'postgres://:hunter2@db' }], /a: table must/],
     [[{ ...good, chanel: 'c' }], /a: unknown option chanel.*channel/],
     [[{ ...good, channel: 'c:{to' }], /a: channel must/],
+    [[{ ...good, start: 'end' }], /a: start must be "beginning" or "now"/],
+    [[{ ...good, deleteAfter: '1d' }], /a: deleteAfter is only for PostgreSQL; trim the stream/],
+    [[{ ...table, deleteAfter: 'soon' }], /a: deleteAfter: "soon" is not a time from 1s to 365d/],
+    [[{ ...table, deleteAfter: 0 }], /a: deleteAfter: 0 is not a time/],
+    [[{ ...table, deleteafter: '1d' }], /a: unknown option deleteafter.*deleteAfter/],
+    [[{ ...new List().source(), start: 'now' }], /list: start and deleteAfter need a url/],
   ];
   for (const [sources, message] of mistakes) {
     const error = await t.throwsAsync(createNode({ port: 0, sources: sources as SourceOptions[] }), { message });

@@ -1,0 +1,103 @@
+/** The table `halod_positions`, in the schema of an outbox. It has a row for each source that reads the outbox, in any cluster. */
+import type { PostgresConnection } from './postgres-connection.js';
+import type { SavedPosition } from './postgres-history.js';
+import type { OutboxTable } from './postgres-table.js';
+
+export interface ReaderName {
+  readonly cluster: string;
+  readonly source: string;
+}
+
+/** By this time, in milliseconds of the server's clock, the rows up to the id were published. */
+export type ReadTime = readonly [timeMs: number, id: string];
+
+export interface StoredReader extends ReaderName {
+  readonly position: SavedPosition;
+  /** Oldest first. Null if the source deletes no rows. */
+  readonly readTimes: readonly ReadTime[] | null;
+  /** The transaction that wrote this row. */
+  readonly xmin: string;
+}
+
+export interface StoredReaders {
+  /** Empty if the table is missing, or the role may not read it. */
+  readonly readers: readonly StoredReader[];
+  readonly nowMs: number;
+  /** `creatable`: the table is missing, and the role may create it. */
+  readonly access: 'writable' | 'creatable' | 'missing' | 'forbidden';
+}
+
+const COLUMNS =
+  'outbox text, cluster text, source text, position json not null, read_times json, primary key (outbox, cluster, source)';
+
+export class PositionsTable {
+  readonly name: string;
+  readonly #connection: PostgresConnection;
+  readonly #outbox: OutboxTable;
+
+  constructor(connection: PostgresConnection, outbox: OutboxTable) {
+    this.name = `${outbox.schema}.halod_positions`;
+    this.#connection = connection;
+    this.#outbox = outbox;
+  }
+
+  /** Asks for the privileges first, because each refused query would be an error in the server's log. */
+  async read(): Promise<StoredReaders> {
+    const connection = this.#connection;
+    const [facts] = await connection.query(`
+      select floor(extract(epoch from now()) * 1000), has_table_privilege(t, 'select'), case
+        when t is null and has_schema_privilege(${connection.literal(this.#outbox.schema)}::regnamespace::oid, 'create') then 'creatable'
+        when t is null then 'missing'
+        when has_table_privilege(t, 'select') and has_table_privilege(t, 'insert') and has_table_privilege(t, 'update') then 'writable'
+        else 'forbidden' end
+      from to_regclass(${connection.literal(this.name)}) t`);
+    const [nowMs, isReadable, access] = facts!;
+    const query = `
+      select cluster, source, position, read_times, xmin from ${this.name}
+      where outbox = ${connection.literal(this.#outbox.name)} order by cluster, source`;
+    const readers = (isReadable === 't' ? await connection.query(query) : []).map(
+      ([cluster, source, position, readTimes, xmin]): StoredReader => ({
+        cluster: cluster!,
+        source: source!,
+        position: JSON.parse(position!),
+        readTimes: JSON.parse(readTimes ?? 'null'),
+        xmin: xmin!,
+      }),
+    );
+    return { readers, nowMs: Number(nowMs), access: access as StoredReaders['access'] };
+  }
+
+  async create(): Promise<void> {
+    await this.#connection.query(`create table if not exists ${this.name} (${COLUMNS})`);
+  }
+
+  /** Returns the transaction that has written the row. */
+  async write({ cluster, source, position, readTimes }: Omit<StoredReader, 'xmin'>): Promise<string> {
+    const values = [this.#outbox.name, cluster, source, JSON.stringify(position), JSON.stringify(readTimes)];
+    const [row] = await this.#connection.query(`
+      insert into ${this.name} (outbox, cluster, source, position, read_times)
+      values (${values.map((value) => this.#connection.literal(value))})
+      on conflict (outbox, cluster, source) do update set position = excluded.position, read_times = excluded.read_times
+      returning xmin`);
+    return row![0]!;
+  }
+
+  /** The SQL with which an operator lets the role save its position. */
+  sqlToAllow(access: 'missing' | 'forbidden'): string {
+    const grant = `GRANT SELECT, INSERT, UPDATE ON ${this.name} TO ${this.#outbox.role}`;
+    return access === 'missing' ? `CREATE TABLE ${this.name} (${COLUMNS}); ${grant}` : grant;
+  }
+
+  /** The SQL with which an operator removes a source that no longer exists. */
+  sqlToRemove({ cluster, source }: ReaderName): string {
+    const key = [this.#outbox.name, cluster, source].map((value) => this.#connection.literal(value));
+    return `DELETE FROM ${this.name} WHERE (outbox, cluster, source) = (${key.join(', ')})`;
+  }
+}
+
+export function findReader(
+  readers: readonly StoredReader[],
+  { cluster, source }: ReaderName,
+): StoredReader | undefined {
+  return readers.find((reader) => reader.cluster === cluster && reader.source === source);
+}
