@@ -20,7 +20,7 @@ import { Relay } from './relay.js';
 
 const queue = shareQueue(QUEUES.postgres);
 const sql = (text: string): Promise<unknown> => queue().pool.query(text);
-const sourceAt = (url: string, table: string) => ({ name: table, url, table, channel: 'to:0' });
+const sourceAt = (url: string, table: string, name = table) => ({ name, url, table, channel: 'to:0' });
 
 testWithServers(
   'a transaction that commits late is not skipped, holds up no other, and may outlast the node',
@@ -260,11 +260,11 @@ testWithServers('a URL may have a schema, a Unix socket, several hosts, and TLS 
   await insert(queue().pool, 'placed', orders(0));
   await insert(queue().pool, '"Shop".placed', orders(1));
   const { port, directory } = queue().server;
-  for (const url of [
+  for (const [i, url] of [
     queue().url.replace(/@.*/, `@/postgres?host=${directory}&port=${port}&schema=Shop`),
     `${queue().url.replace('@', `@127.0.0.1:${await freePort()},`)}?sslmode=prefer&currentSchema=Shop`,
-  ])
-    t.deepEqual(await (await Reading.start(t, sourceAt(url, 'placed'))).upTo(1), [1]);
+  ].entries())
+    t.deepEqual(await (await Reading.start(t, sourceAt(url, 'placed', `placed${i}`))).upTo(1), [1]);
 });
 
 testWithServers('a certificate of a private authority is refused with the remedy, and accepted with it', async (t) => {
@@ -283,7 +283,8 @@ testWithServers('a certificate of a private authority is refused with the remedy
   await sql('select pg_reload_conf()');
   await queue().create('private');
   await queue().write('private', orders(1));
-  const read = (query: string) => Reading.start(t, sourceAt(`${queue().url}?${query}`, 'private'));
+  let count = 0;
+  const read = (query: string) => Reading.start(t, sourceAt(`${queue().url}?${query}`, 'private', `private${count++}`));
   await (await read('sslmode=require')).error(/certificate.*add sslrootcert=FILE/);
   for (const query of [`sslmode=verify-full&sslrootcert=${authority.file}`, 'sslmode=no-verify'])
     t.deepEqual(await (await read(query)).upTo(1), [1]);

@@ -171,8 +171,26 @@ testWithServers('a URL may have the database as a parameter, a Unix socket, and 
   await queue().write('elsewhere', orders(0));
   await queue().send('ACL', 'SETUSER', 'app', 'on', '>50%off', '~*', '+@all');
   const { port, directory } = queue().server;
-  for (const url of [`redis://app:50%off@127.0.0.1:${port}?db=3`, `unix://app:50%25off@${directory}/socket?db=3`])
-    t.deepEqual(await (await Reading.start(t, sourceAt(url, 'elsewhere'))).upTo(1), [1]);
+  const urls = {
+    tcp: `redis://app:50%off@127.0.0.1:${port}?db=3`,
+    unix: `unix://app:50%25off@${directory}/socket?db=3`,
+  };
+  for (const [name, url] of Object.entries(urls))
+    t.deepEqual(await (await Reading.start(t, { ...sourceAt(url, 'elsewhere'), name })).upTo(1), [1]);
+});
+
+testWithServers('a user who may only read the stream delivers, and is told which key to allow', async (t) => {
+  await queue().send('ACL', 'SETUSER', 'reader', 'on', '>x', '~guarded', '+@all');
+  await queue().write('guarded', orders(1));
+  const reading = await Reading.start(t, sourceAt(`redis://reader:x@127.0.0.1:${queue().server.port}`, 'guarded'));
+  t.deepEqual(await reading.upTo(1), [1]);
+  const error = await reading.error(
+    /publishes all entries again.*HSET on the key halod:positions:\{guarded\}$/,
+    'running',
+  );
+  await queue().send('ACL', 'SETUSER', 'reader', `~${error.split(' ').at(-1)}`);
+  await reading.statusWhen((status) => status.error === null);
+  t.deepEqual(await queue().send('HKEYS', 'halod:positions:{guarded}'), ['default/guarded']);
 });
 
 testWithServers('TLS sends the name of the server, and trusts the authority of the URL', async (t) => {
