@@ -77,15 +77,17 @@ testWithServers('restarts in the middle of a backlog publish each row once', asy
   t.true(published.every((n, i) => n === i));
 });
 
-testWithServers('three nodes that all restart continue where they were', async (t) => {
+testWithServers('three nodes that all stop leave new rows to their successor', async (t) => {
   const source = await create('three');
   const nodes = await startCluster(t, 3, { slots: 64, sources: [source] });
   nodes.map(warningsOf);
   const received = collect(nodes[0]!, 'to:0');
   await write('three', 1, 2);
   await until(() => received.length === 2);
-  await Promise.all(nodes.map((node) => node.close()));
+  const closed = Promise.all(nodes.map((node) => node.close()));
+  await until(() => nodes.every(({ core }) => core.cluster().nodes.every(({ state }) => state !== 'alive')));
   await write('three', 3);
+  await closed;
   t.deepEqual(await readUpTo(t, 3, source), [3]);
 });
 
@@ -334,7 +336,7 @@ for (const [type, value, names] of [
   ['jsonb', `'["a", 9007199254740993]'`, ['a', '9007199254740993']],
   ['text', `'["a"]'`, ['["a"]']],
 ] as const) {
-  testWithServers(`a column of the type ${type} names ${names.length} channels`, async (t) => {
+  testWithServers(`a column of the type ${type} gives the channels ${names.join(' and ')}`, async (t) => {
     const table = `list_${type.replace('[]', 's')}`;
     await sql(`create table ${table} (id bigserial, users ${type}, data jsonb);
       insert into ${table} (users, data) values (${value}, '1')`);

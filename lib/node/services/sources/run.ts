@@ -6,6 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { NodeOptions } from '../../../config/options.js';
 import type { Source } from '../../../config/source.js';
+import { isLive, type Member } from '../../../core/cluster/membership/types.js';
 import type { PublishContext } from '../publish.js';
 import { type Checkpoint, Checkpoints, INLINE_BYTES_MAX, type SourceProgress } from './checkpoints.js';
 import { DeadLetters } from './dead-letters.js';
@@ -136,10 +137,18 @@ export class SourceRun {
     for (let isLastCheckpointEmpty = false; ;) {
       const items = await this.#reader.take(IDLE_MS);
       if (items.length === 0 && isLastCheckpointEmpty) continue;
+      while (this.#isClusterStopping()) await delay(IDLE_MS, undefined, { signal: this.#stopped.signal });
       const messages = this.#advance(items);
       await this.#publishBatch(this.#checkpointOf(messages));
       isLastCheckpointEmpty = messages.length === 0;
     }
+  }
+
+  /** If no node stays, none could finish a batch, and the queue's copy of the position would be left behind it. */
+  #isClusterStopping(): boolean {
+    const { core } = this.#context;
+    const stays = (member: Member): boolean => isLive(member) && member.record.state !== 'draining';
+    return core.state === 'draining' && !core.membership.members().some(stays);
   }
 
   /** Moves the position past the items, and returns their messages and dead letters. */
