@@ -83,10 +83,10 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 34.5 kB with its transports, and than 44.2 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 34.8 kB with its transports, and than 44.2 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 34_500);
+  t.true(withHttp.first < 34_800);
   t.true(whole.first < 44_200);
 });
 

@@ -10,7 +10,7 @@ export interface PublishLimits {
   readonly queueMax: number;
   /** Maximum number of channels with a `PublishQueue`. Above it, idle queues are deleted. */
   readonly queuesMax: number;
-  /** Whether large messages are sent only as fast as they are answered, because the uplink may be slow. */
+  /** Whether large and ephemeral messages are sent only as fast as they are answered, because the uplink may be slow. */
   readonly isPaced?: boolean;
 }
 
@@ -78,8 +78,10 @@ export const CLIENT_LIMITS = {
   retryCapMs: 1_000,
   /** How often deadlines are checked. */
   sweepMs: 250,
-  /** A message with `keep: false` waits this long for a connection. */
+  /** A message with `keep: false` waits this long to be sent. The newest value of a key also waits out a slow link. */
   ephemeralWaitMs: 1_000,
+  /** How many of them may wait. */
+  ephemeralsMax: 1_024,
 
   // queries (history, presence)
   /** Maximum unanswered queries. Any more are refused. */

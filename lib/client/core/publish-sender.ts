@@ -4,6 +4,7 @@
  * `unknown`.
  */
 
+import { EphemeralWindow } from '../../base/ephemeral-window.js';
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import { holdsForAllAttempts, isRefusal } from '../../base/refusals.js';
@@ -13,6 +14,7 @@ import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import { tooLarge } from '../../wire/payload.js';
 import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
+import { EphemeralQueue } from './ephemeral-queue.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';
@@ -23,6 +25,9 @@ interface SentFrame {
   readonly ref: number;
   readonly sentAt: number;
   readonly pacedChars: number;
+  /** The size of its ephemeral messages, and of all that were in flight once it was sent. Both are 0 for stored messages. */
+  readonly ephemeralChars: number;
+  readonly charsAhead: number;
   readonly publishes: readonly PendingPublish[];
 }
 
@@ -51,8 +56,8 @@ export class PublishSender {
   readonly #frames = new Map<number, SentFrame>();
   /** The latest frames whose publishes were resent for lack of an answer. The answer may still come, if a slow app delayed it. */
   readonly #overdueFrames = new Map<number, SentFrame>();
-  /** Publishes with `keep: false` that are not sent yet. */
-  readonly #ephemerals: PendingPublish[] = [];
+  readonly #ephemerals = new EphemeralQueue();
+  readonly #ephemeralWindow = new EphemeralWindow();
   #lastRef = 0;
   #flushRequested = false;
   /** Publishes in the windows of all queues. */
@@ -89,15 +94,14 @@ export class PublishSender {
   publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
     if (this.#checkDeadlinesAt === NEVER) this.#checkDeadlinesAt = now + CLIENT_LIMITS.sweepMs;
     if (item.kind === 'ephemeral') {
-      const publish = new PendingPublish(item, done, now + CLIENT_LIMITS.ephemeralWaitMs, ownId);
-      if (this.#ephemerals.length >= CLIENT_LIMITS.frameMessagesMax) return publish.drop();
-      this.#ephemerals.push(publish);
+      this.#ephemerals.add(new PendingPublish(item, done, now + CLIENT_LIMITS.ephemeralWaitMs, ownId));
       return this.#requestFlush();
     }
     if (this.#queuedCount >= this.#limits.queueMax) {
       const why = `${this.#limits.queueMax} publishes are already waiting; the message is not stored`;
       return done({ error: new HalodError('overloaded', why).toBody() });
     }
+    this.#ephemerals.onStored(item);
     let queue = this.#queues.get(item.channel);
     // an unused session expires on the nodes
     if (!queue || (queue.isIdle && now > queue.usedAt + TIMEOUTS.publisherIdleMs)) queue = this.#addQueue(item.channel);
@@ -110,15 +114,7 @@ export class PublishSender {
   /** Sends all publishes that may be sent now. `route` returns the connection for a channel, or null if there is none now. */
   flush(route: (channel: string) => Connection | null, now: number): void {
     this.#flushRequested = false;
-    // ephemeral messages have frames of their own, whose answers need not wait until others are stored
-    const ephemerals = new Map<ConnectionId, FrameDraft>();
-    // the list is emptied first, because a frame may fail at once, and a callback may then publish again
-    const withoutConnection = this.#ephemerals.splice(0).filter((publish) => {
-      const conn = route(publish.item.channel);
-      if (conn) this.#addToFrame(ephemerals, conn, publish, now);
-      return !conn;
-    });
-    this.#ephemerals.unshift(...withoutConnection);
+    const ephemerals = this.#draftEphemerals(route, now);
     const drafts = new Map<ConnectionId, FrameDraft>();
     let room = this.#uploadRoom(now);
     for (const queue of this.#dueQueues) {
@@ -157,6 +153,7 @@ export class PublishSender {
     this.#uploadedChars =
       decayed(this.#uploadedChars, now - this.#uploadedAt) + decayed(frame.pacedChars, now - frame.sentAt);
     this.#uploadedAt = now;
+    if (frame.charsAhead > 0) this.#ephemeralWindow.onAnswer(frame.charsAhead, now - frame.sentAt);
     const isOverdue = this.#overdueFrames.delete(ref);
     for (const [i, publish] of frame.publishes.entries()) {
       const outcome = results[i] ?? { error };
@@ -189,7 +186,7 @@ export class PublishSender {
 
   /** Ends all unanswered publishes. Those that no node can have stored get `error`, if there is one. */
   failAll(why: string, error?: ErrorBody): void {
-    for (const publish of this.#ephemerals.splice(0)) publish.drop();
+    for (const publish of this.#ephemerals.take(() => true)) publish.drop();
     for (const { publishes } of this.#frames.values()) {
       for (const publish of publishes) if (publish.item.kind === 'ephemeral') publish.drop();
     }
@@ -223,6 +220,35 @@ export class PublishSender {
     let room = Math.max(CLIENT_LIMITS.uploadChars, decayed(this.#uploadedChars, now - this.#uploadedAt));
     for (const frame of this.#frames.values()) room -= frame.pacedChars;
     return room;
+  }
+
+  /** Ephemeral messages have frames of their own, whose answers need not wait until others are stored. */
+  #draftEphemerals(route: (channel: string) => Connection | null, now: number): Map<ConnectionId, FrameDraft> {
+    const drafts = new Map<ConnectionId, FrameDraft>();
+    if (this.#ephemerals.length === 0) return drafts;
+    const inFlight = this.#ephemeralCharsInFlight();
+    let room = this.#limits.isPaced ? this.#ephemeralWindow.bytes - inFlight : Number.POSITIVE_INFINITY;
+    // they are taken first, because a frame may fail at once, and a callback may then publish again
+    const taken = this.#ephemerals.take(({ item, chars }) => {
+      const conn = route(item.channel);
+      // requests could overtake each other, and would use up the few connections of a browser
+      if (!conn || room <= 0 || (conn.isOverHttp && inFlight > 0)) return false;
+      room -= chars;
+      return true;
+    });
+    for (const publish of taken) {
+      const conn = route(publish.item.channel);
+      if (conn) this.#addToFrame(drafts, conn, publish, now);
+      else publish.drop();
+    }
+    return drafts;
+  }
+
+  /** Always 0 without pacing. */
+  #ephemeralCharsInFlight(): number {
+    let chars = 0;
+    if (this.#limits.isPaced) for (const frame of this.#frames.values()) chars += frame.ephemeralChars;
+    return chars;
   }
 
   #fillWindow(queue: PublishQueue): void {
@@ -259,7 +285,10 @@ export class PublishSender {
   #send(conn: ConnectionId, { publishes }: FrameDraft, now: number): void {
     const ref = this.nextRef();
     const pacedChars = publishes.reduce((sum, publish) => sum + publish.pacedChars, 0);
-    this.#frames.set(ref, { conn, ref, sentAt: now, pacedChars, publishes });
+    const isEphemeral = publishes[0]!.item.kind === 'ephemeral';
+    const ephemeralChars = isEphemeral ? publishes.reduce((sum, { chars }) => sum + chars, 0) : 0;
+    const charsAhead = ephemeralChars && ephemeralChars + this.#ephemeralCharsInFlight();
+    this.#frames.set(ref, { conn, ref, sentAt: now, pacedChars, ephemeralChars, charsAhead, publishes });
     const messages = publishes.map((publish) => publish.itemToSend(now));
     if (conn < 0) this.onAnswer(ref, [], now, tooLarge('data', -conn).toBody());
     else this.#ports.send(conn, { type: 'publish', ref, messages });
@@ -322,7 +351,7 @@ export class PublishSender {
 
   /** After a frame was answered or given up: repairs broken queues, and sends publishes that waited for room in a window. */
   #continueQueues(frame: SentFrame, now: number): void {
-    if (this.#dueQueues.size > 0) this.#requestFlush();
+    if (this.#dueQueues.size + this.#ephemerals.length > 0) this.#requestFlush();
     let queue: PublishQueue | undefined;
     for (const publish of frame.publishes) {
       // a channel's publishes are adjacent in a frame, and its queue needs only one visit
@@ -392,7 +421,10 @@ export class PublishSender {
   #checkDeadlines(now: number): void {
     const isIdle = this.pending + this.#ephemerals.length + this.#frames.size === 0;
     this.#checkDeadlinesAt = isIdle ? NEVER : now + CLIENT_LIMITS.sweepMs;
-    while (this.#ephemerals[0] && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
+    // the last value of a key must arrive, however slow the link is
+    const waitsForRoom = this.#ephemeralCharsInFlight() > 0;
+    const hasExpired = ({ deadlineAt, item }: PendingPublish) => deadlineAt <= now && !(waitsForRoom && item.key);
+    for (const publish of this.#ephemerals.take(hasExpired)) publish.drop();
     for (const frame of this.#frames.values()) {
       if (now < frame.sentAt + TIMEOUTS.answerMs) break;
       remember(this.#overdueFrames, frame.ref, frame, OVERDUE_FRAMES_MAX);

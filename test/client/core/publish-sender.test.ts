@@ -1,6 +1,7 @@
 /** A publish ends as stored, refused or unknown. A publisher's sequence number never refers to two messages. */
 
 import test from 'ava';
+import { WINDOW_BYTES_MIN } from '../../../lib/base/ephemeral-window.js';
 import { plainError } from '../../../lib/base/error-meanings.js';
 import type { ErrorCode } from '../../../lib/base/errors.js';
 import { LIMITS } from '../../../lib/base/limits.js';
@@ -556,8 +557,41 @@ test('a message with `keep: false` is sent even if a callback publishes it durin
   s.core.manager.main!.messageSize = 1_000;
   const keyed = { channel: 'a', kind: 'ephemeral', key: 'k', data: '1'.repeat(60_000) } as const;
   s.core.publish(keyed, () => s.core.publish({ channel: 'a', kind: 'ephemeral', data: '2' }, () => {}, s.now), s.now);
-  for (let i = 0; i < 5; i++) s.core.publish(keyed, () => {}, s.now);
+  for (let i = 0; i < 5; i++) s.core.publish({ ...keyed, key: `k${i}` }, () => {}, s.now);
   t.like(takeFrames(s), [{ messages: [{ data: '2' }] }]);
+});
+
+/** Publishes an ephemeral message that fills the window of a link that is not known to be fast. Returns its frame. */
+function fillUplink(s: ScriptedClient): Frame {
+  s.core.publish({ channel: 'a', kind: 'ephemeral', data: '1'.repeat(WINDOW_BYTES_MIN) }, () => {}, s.now);
+  return takeFrames(s)[0]!;
+}
+
+const sentData = (s: ScriptedClient) => takeFrames(s).flatMap(({ messages }) => messages.map(({ data }) => data));
+
+test('on a slow uplink, a stored message passes ephemeral ones, of which the newest of each key follows', (t) => {
+  const { s, connection } = connected();
+  const unanswered = fillUplink(s);
+  const outcomes: PublishOutcome[] = [];
+  const publish = (item: Omit<PublishItem, 'channel'>) =>
+    s.core.publish({ channel: 'a', ...item }, (outcome) => outcomes.push(outcome), s.now);
+  for (let n = 0; n < 2_000; n++) publish({ kind: 'ephemeral', key: `k${n % 2}`, data: `${n}` });
+  for (let n = 0; n < 2_000; n++) publish({ kind: 'ephemeral', data: '"typing"' });
+  publish({ data: '"chat"' });
+  t.deepEqual(sentData(s), ['"chat"']);
+  s.advance(1_500);
+  answer(s, connection, unanswered, stored);
+  t.deepEqual(sentData(s), ['1998', '1999']);
+  t.is(outcomes.filter((outcome) => !('error' in outcome)).length, 3_998);
+});
+
+test('an ephemeral value that waits is not sent after a stored value of its key', (t) => {
+  const { s, connection } = connected();
+  const unanswered = fillUplink(s);
+  s.core.publish({ channel: 'a', kind: 'ephemeral', key: 'card', data: '"dragged"' }, () => {}, s.now);
+  s.core.publish({ channel: 'a', key: 'card', data: '"dropped"' }, () => {}, s.now);
+  answer(s, connection, unanswered, stored);
+  t.deepEqual(sentData(s), ['"dropped"']);
 });
 
 for (const [story, refusalsMs, expected] of [
