@@ -109,9 +109,9 @@ export const LIMITS = {
   clientQueueBytesMax: 4 * MiB,
   /** The same in a cluster with a raised `--message-size`. A client that catches up gets a channel's whole history at once. */
   largeQueueBytesMax: 32 * MiB,
-  /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
+  /** If more bytes are queued for a client, its messages with `keep: false` wait until it has caught up. */
   ephemeralQueueBytesMax: 64 * KiB,
-  /** Of the messages skipped that way, the newest for each key still waits for the client, up to this many bytes in all. */
+  /** Bytes of the messages with `keep: false` that wait for a slow client. Of each key, only the newest waits. */
   newestValuesBytesMax: 1 * MiB,
   /** Time for a client to send its token, and for the handshake of two nodes. */
   handshakeMs: 5_000,

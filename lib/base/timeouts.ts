@@ -10,7 +10,7 @@ export const TIMEOUTS = {
   appLineMs: 25_000,
   /** A message with a `seq` that waits longer while the app checks earlier ones is refused with `too-many`, and the client retries. */
   appTurnMs: 2_000,
-  /** A message to a user's own channel is `unreached` if no connection of the user has received it within this time. */
+  /** A message to a user's own channel is `unreached` if no connection of the user has confirmed it within this time. */
   unreachedAfterMs: 5_000,
 
   // a publish

@@ -259,7 +259,7 @@ export class LongPoll<M> implements SessionSink {
       this.#truncated.add(entry.channel);
       if (entry.kind !== 'ephemeral' || entry.key === undefined) return;
       this.#newestValues ??= new NewestValues();
-      this.#newestValues.hold(entry);
+      this.#newestValues.hold(entry, this.#ports.now());
       return;
     }
     this.messages.push(this.#ports.render(entry));
@@ -363,8 +363,8 @@ export class LongPoll<M> implements SessionSink {
     if (this.#isFinished) return;
     this.#isFinished = true;
     const heldValues = error === null ? this.#newestValues : null;
-    for (const entry of heldValues?.release((channel) => this.#request.positions.positionOf(channel)) ?? [])
-      this.messages.push(this.#ports.render(entry));
+    const take = () => heldValues?.take(this.#ports.now(), (channel) => this.#request.positions.positionOf(channel));
+    for (let entry = take(); entry !== undefined; entry = take()) this.messages.push(this.#ports.render(entry));
     this.#ports.onFinished(error);
     for (const done of this.#onRefreshed ?? []) done();
   }

@@ -61,6 +61,9 @@ interface HttpSubscription {
   isStreamed?: boolean;
 }
 
+/** Those of the events `close` and `ping`, which only streams have. */
+type StreamEventFields = { readonly code: number; readonly reason: string; readonly id: string };
+
 /** The channels of one request. */
 type Batch = readonly (readonly [string, HttpSubscription])[];
 
@@ -95,6 +98,8 @@ export class HttpReader {
   #chosenDigest = '';
   /** `refreshed` of the last poll's answer. */
   #refreshed: number | undefined;
+  /** The id of the newest ping, until it is answered. */
+  #pingId = '';
 
   constructor(host: ReaderHost, context: TransportContext, usesStreams: boolean) {
     this.#host = host;
@@ -225,14 +230,35 @@ export class HttpReader {
       // any bytes count as a pong, because heartbeats are SSE comments, which produce no events
       this.#host.deliver({ type: 'pong' });
       for (const { event, data } of parser.push(value)) {
-        const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & { code: number; reason: string };
+        const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & StreamEventFields;
         if (event === 'connected') this.#host.onReading(response);
         if (event === 'close') this.#host.fail(frame.code, frame.reason);
+        else if (event === 'ping') void this.#answerPing(frame.id);
         // a channel's messages are the events without a name
         else if (event === '') this.#deliver({ ...frame, type: 'message' } as ServerMessage, asked, 'stream');
         else this.#deliver(frame, asked, 'stream');
       }
     }
+  }
+
+  /** Tells the node how far the stream has been read. One request runs at a time, because an answer covers all earlier pings. */
+  async #answerPing(id: string): Promise<void> {
+    const isAnswering = this.#pingId !== '';
+    this.#pingId = id;
+    if (isAnswering) return;
+    for (let answered = ''; answered !== this.#pingId;) {
+      answered = this.#pingId;
+      const url = this.#host.urlFor('/v1/subscribe', [
+        ['hello', 'pong'],
+        ['id', answered],
+      ]);
+      // the node pings again if the answer is lost
+      await this.#host
+        .request(url, undefined, AbortSignal.timeout(TIMEOUTS.openMs))
+        .then((response) => response.text())
+        .catch(() => {});
+    }
+    this.#pingId = '';
   }
 
   /** Resolves with the number of messages. */
@@ -291,11 +317,18 @@ export class HttpReader {
 
   /** Requests a stream or, with `waitMs`, a poll. Uses POST only if the request cannot be expressed as a URL. */
   async #request(batch: Batch, waitMs: number | undefined, signal: AbortSignal): Promise<Response> {
-    // `moves`: this is halod's client, which can follow a redirect and come back
-    const [path, parameter, accept] =
+    // `moves`: this is halod's client, which can follow a redirect and come back. `pongs`: it answers pings
+    const [path, parameters, accept] =
       waitMs === undefined
-        ? (['/v1/subscribe', ['moves', 1], 'text/event-stream'] as const)
-        : (['/v1/poll', ['wait', Math.floor(waitMs / 1_000)]] as const);
+        ? ([
+            '/v1/subscribe',
+            [
+              ['moves', 1],
+              ['pongs', 1],
+            ],
+            'text/event-stream',
+          ] as const)
+        : (['/v1/poll', [['wait', Math.floor(waitMs / 1_000)]]] as const);
     const channels = batch.map(([channel]) => ({
       channel,
       after: this.#afterOf(channel),
@@ -306,7 +339,7 @@ export class HttpReader {
     // a URL has no `wasChosen`, and states the wait in whole seconds, which is too coarse for a brief poll
     const isPost = this.#mayPost && (removed.length > 0 || waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
     const url = this.#host.urlFor(path, [
-      parameter,
+      ...parameters,
       ['subscriptions', this.#chosenDigest || (this.#context.hasHadList?.() ? '-' : '')],
       ...(isPost ? [] : this.#queryOf(batch)),
     ]);

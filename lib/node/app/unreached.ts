@@ -1,57 +1,87 @@
 /**
  * Finds the messages to a user's own channel that none of the user's connections received. The owner that commits such a message
- * waits for a receipt from the node that sends it to the user. Receipts are ephemeral messages, so a lost one only causes a
- * needless report.
+ * waits for a receipt from the node whose client has confirmed it. Receipts are ephemeral messages, so a lost one only causes a
+ * needless report. All nodes take part as soon as one of them listens, and the others forward their reports to it.
  */
 
 import { TIMEOUTS } from '../../base/timeouts.js';
+import { isLive } from '../../core/cluster/membership/types.js';
 import type { CommitWatcher } from '../../core/log/ports.js';
-import { FairShares } from '../../core/runtime/memory/fair-shares.js';
-import { entryJson, wireMessageOf } from '../../wire/client/codec-json.js';
+import { decodeBase64 } from '../../wire/base64.js';
+import { entryJson } from '../../wire/client/codec-json.js';
 import { type Entry, idToDelete } from '../../wire/entry/entry.js';
+import type { NodeId } from '../../wire/ids.js';
 import type { WireMessage } from '../../wire/messages.js';
+import { parsePosition } from '../../wire/position/position.js';
+import type { DeliveryWatcher } from '../entrances/pipeline/connection.js';
 import type { CoreAccess } from '../process/core-queries.js';
+import { type AwaitedMessage, AwaitedMessages, type DeliveryReceipt, receiptOf } from './awaited-messages.js';
 import type { AppCalls } from './calls.js';
+import { PeerChannel } from './peer-channel.js';
 
-interface AwaitedMessage {
-  readonly message: WireMessage;
-  /** For `--events-url`, with all digits of long numbers. */
-  readonly json: string;
-  readonly sender: string;
-  readonly dueAt: number;
+interface UnreachedPorts {
+  context(): CoreAccess;
+  /** Sends a message to `--events-url`, if the node has one. */
+  readonly post: ((user: string, json: string, sender: string) => void) | undefined;
+  /** `listens` has changed, and the other nodes must learn of that. */
+  announce(): void;
 }
 
-type Post = (user: string, json: string, sender: string) => void;
+/** A part of the JSON of an unreached message, which as a whole may be larger than the data of a message can be. */
+interface ReportPart {
+  readonly from: NodeId;
+  readonly offset: number;
+  readonly text: string;
+  readonly isLast: boolean;
+}
 
-const RECEIPTS_CHANNEL = '#unreached';
-/** This many receipts of the greatest length fit into the data of one message. */
-const RECEIPTS_PER_MESSAGE = 40;
 const TICK_MS = 200;
-/** Limits the JSON of the awaited messages. Once a sender's share is used up, its messages are reported without waiting. */
-const AWAITED_CHARS_MAX = 32 * 1024 * 1024;
+/** A node's announcement arrives before the news that it is a member, but not this much earlier. */
+const UNKNOWN_PEER_MS = 60_000;
+/** This much text fits into the data of one message, even if each character needs an escape. */
+const CHARS_PER_MESSAGE = 8_000;
 
-export class Unreached implements CommitWatcher {
+export class Unreached implements CommitWatcher, DeliveryWatcher {
   readonly #node: AppCalls;
-  readonly #context: () => CoreAccess;
-  readonly #post: Post | undefined;
-  /** By `receiptOf`, the oldest first. */
-  readonly #awaited = new Map<string, AwaitedMessage>();
-  readonly #charsBySender = new FairShares(AWAITED_CHARS_MAX);
-  /** Keys of `#awaited` whose senders have exceeded their share. These messages are reported at the next tick. */
-  readonly #overShare = new Set<string>();
-  readonly #unsentReceiptsByOwner = new Map<string, string[]>();
+  readonly #ports: UnreachedPorts;
+  readonly #peers: PeerChannel;
+  readonly #awaited = new AwaitedMessages();
+  readonly #unsentReceipts = new Map<NodeId, DeliveryReceipt[]>();
+  /** The other nodes that listen, each with the time at which it last announced that. */
+  readonly #listeningPeers = new Map<NodeId, number>();
+  /** By sender, the parts of a report that have arrived so far. */
+  readonly #partialReports = new Map<NodeId, string>();
   #timer: NodeJS.Timeout | null = null;
-  #isEnabled = false;
+  #listens = false;
+  #isLeaving = false;
 
-  /** `post` sends a message to `--events-url`. */
-  constructor(node: AppCalls, context: () => CoreAccess, post?: Post) {
+  constructor(node: AppCalls, ports: UnreachedPorts) {
     this.#node = node;
-    this.#context = context;
-    this.#post = post;
-    if (post !== undefined) this.#enable();
-    (node as NodeJS.EventEmitter).on('newListener', (event) => {
-      if (event === 'unreached') this.#enable();
-    });
+    this.#ports = ports;
+    this.#peers = new PeerChannel(node, '#unreached', (data) => this.#onPeerData(data));
+    const emitter = node as NodeJS.EventEmitter;
+    const hasWebhook = ports.post !== undefined;
+    this.#listens = hasWebhook;
+    if (hasWebhook) this.#peers.listen();
+    emitter.on('newListener', (event) => event === 'unreached' && this.#setListens(true));
+    emitter.on('removeListener', () => this.#setListens(hasWebhook || emitter.listenerCount('unreached') > 0));
+  }
+
+  /** Whether this node has a listener or `--events-url`. */
+  get listens(): boolean {
+    return this.#listens;
+  }
+
+  onAnnouncement(peer: NodeId, listens: boolean): void {
+    if (!listens) return void this.#listeningPeers.delete(peer);
+    this.#listeningPeers.set(peer, performance.now());
+    this.#peers.listen();
+  }
+
+  /** Call it when the node leaves its cluster. It can still forward its last reports then, but not after its stop. */
+  onLeaving(): void {
+    this.#isLeaving = true;
+    this.#tick();
   }
 
   /** Call it once the core has stopped, because no receipt can arrive then. */
@@ -59,96 +89,143 @@ export class Unreached implements CommitWatcher {
     this.#reportDueBy(Number.POSITIVE_INFINITY);
   }
 
-  #enable(): void {
-    if (this.#isEnabled) return;
-    this.#isEnabled = true;
-    const receipts = this.#node.subscribe(RECEIPTS_CHANNEL);
-    receipts.on('error', ({ message }) =>
-      this.#node.emit('warning', `cannot learn whom messages reach: ${message}`, false),
-    );
-    receipts.on('message', ({ data }) => {
-      if (Array.isArray(data)) for (const receipt of data) this.#stopAwaiting(receipt);
-    });
-  }
-
   watches(channel: string): boolean {
-    return this.#isEnabled && channel.startsWith('@');
+    return (this.#listens || this.#listeningPeers.size > 0) && channel.startsWith('@');
   }
 
   onCommitted(entry: Entry): void {
-    if (entry.kind === 'deletion') return this.#onDeletion(entry.channel, idToDelete(entry));
+    if (entry.kind === 'deletion') return this.#awaited.onDeletion(entry.channel, idToDelete(entry));
     if (!isReportable(entry)) return;
-    const receipt = receiptOf(entry);
-    if (this.#awaited.has(receipt)) return;
-    const json = entryJson(entry);
-    // bytes are copied, because they are a view of the node's history
-    const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
-    const dueAt = this.#context().now() + TIMEOUTS.unreachedAfterMs;
-    this.#awaited.set(receipt, { message: wireMessageOf({ ...entry, data }), json, sender: entry.user, dueAt });
-    if (!this.#charsBySender.admits(entry.user, json.length)) this.#overShare.add(receipt);
-    this.#charsBySender.add(entry.user, json.length);
+    const { channel, user, id, logId, s } = entry;
+    const dueAt = this.#ports.context().now() + TIMEOUTS.unreachedAfterMs;
+    this.#awaited.add({ channel, user, id, json: entryJson(entry), place: { logId, s } }, dueAt);
     this.#tickSoon();
   }
 
-  /** Call it for each entry that is delivered to a connection of this user. The channel's owner then does not report it. */
-  onTaken(user: string, entry: Entry): void {
-    if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isReportable(entry)) return;
-    const wasAwaitedHere = this.#stopAwaiting(receiptOf(entry));
-    if (wasAwaitedHere) return;
-    const { core } = this.#context();
-    const owner = core.placement.table.ownerOf(core.placement.slotOf(entry.channel));
-    if (owner === undefined || owner === core.id) return;
-    const receipts = this.#unsentReceiptsByOwner.get(owner) ?? [];
-    this.#unsentReceiptsByOwner.set(owner, receipts);
-    receipts.push(receiptOf(entry));
+  receiptFor(user: string, entry: Entry): string | undefined {
+    const isAwaited = this.watches(entry.channel) && entry.channel === `@${user}` && isReportable(entry);
+    return isAwaited ? receiptOf(entry) : undefined;
+  }
+
+  onReached(user: string, receipt: string): void {
+    this.#sendToOwner(`@${user}`, receipt);
+  }
+
+  onPolled(user: string, entry: Entry): void {
+    const receipt = this.receiptFor(user, entry);
+    if (receipt !== undefined) this.#sendToOwner(entry.channel, { polled: receipt });
+  }
+
+  onPollFrom(user: string, position: string): void {
+    const channel = `@${user}`;
+    if (this.watches(channel) && parsePosition(position).size > 0) this.#sendToOwner(channel, { channel, position });
+  }
+
+  #setListens(listens: boolean): void {
+    if (listens === this.#listens) return;
+    this.#listens = listens;
+    this.#peers.listen();
+    this.#ports.announce();
+  }
+
+  #sendToOwner(channel: string, receipt: DeliveryReceipt): void {
+    // this node may have stored the message before the channel moved
+    if (this.#awaited.onReceipt(receipt)) return;
+    const { core } = this.#ports.context();
+    const owner = core.placement.table.ownerOf(core.placement.slotOf(channel));
+    if (owner !== undefined && owner !== core.id) this.#sendSoon(owner, receipt);
+  }
+
+  #sendSoon(to: NodeId, receipt: DeliveryReceipt): void {
+    if (!this.#unsentReceipts.has(to)) this.#unsentReceipts.set(to, []);
+    this.#unsentReceipts.get(to)!.push(receipt);
     this.#tickSoon();
   }
 
-  #onDeletion(channel: string, id: string | null | undefined): void {
-    const deletesAll = id === null;
-    for (const [receipt, { message }] of this.#awaited)
-      if (message.channel === channel && (deletesAll || id === message.id)) this.#stopAwaiting(receipt);
+  #onPeerData(data: unknown): void {
+    if (Array.isArray(data)) for (const receipt of data) this.#awaited.onReceipt(receipt);
+    else if (typeof (data as Partial<ReportPart> | null)?.text === 'string') this.#onReportPart(data as ReportPart);
   }
 
-  #stopAwaiting(receipt: string): boolean {
-    const awaited = this.#awaited.get(receipt);
-    if (awaited !== undefined) this.#charsBySender.add(awaited.sender, -awaited.json.length);
-    this.#overShare.delete(receipt);
-    return this.#awaited.delete(receipt);
+  #onReportPart({ from, offset, text, isLast }: ReportPart): void {
+    const earlier = offset === 0 ? '' : this.#partialReports.get(from);
+    this.#partialReports.delete(from);
+    // if a part was lost, the sender repeats the report
+    if (earlier?.length !== offset) return;
+    const json = earlier + text;
+    if (!isLast) return void this.#partialReports.set(from, json);
+    const { channel, user = '', id } = JSON.parse(json) as WireMessage;
+    this.#awaited.add({ channel, user, id, json }, 'now');
+    this.#sendSoon(from, receiptOf({ channel, user, id }));
   }
 
   #tickSoon(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = null;
-      this.#sendReceipts();
-      if (this.#awaited.size > 0) this.#tickSoon();
-      this.#reportDueBy(this.#context().now());
+      this.#tick();
     }, TICK_MS).unref();
   }
 
-  #sendReceipts(): void {
-    for (const [toNode, receipts] of this.#unsentReceiptsByOwner) {
-      for (let i = 0; i < receipts.length; i += RECEIPTS_PER_MESSAGE) {
-        const part = receipts.slice(i, i + RECEIPTS_PER_MESSAGE);
-        // this only fails if the node has stopped
-        this.#node.publish(RECEIPTS_CHANNEL, part, { keep: false, toNode }).catch(() => undefined);
-      }
-    }
-    this.#unsentReceiptsByOwner.clear();
+  #tick(): void {
+    this.#sendReceipts();
+    if (this.#awaited.size > 0) this.#tickSoon();
+    if (this.#isLeaving && !this.#listens) this.reportAll();
+    else this.#reportDueBy(this.#ports.context().now());
   }
 
-  #reportDueBy(now: number): void {
-    const byUser = new Map<string, WireMessage[]>();
-    for (const [receipt, { message, json, sender, dueAt }] of this.#awaited) {
-      if (dueAt > now && this.#overShare.size === 0) break;
-      if (dueAt > now && !this.#overShare.has(receipt)) continue;
-      this.#stopAwaiting(receipt);
-      const user = message.channel.slice(1);
-      if (!byUser.has(user)) byUser.set(user, []);
-      byUser.get(user)!.push(message);
-      this.#post?.(user, json, sender);
+  #sendReceipts(): void {
+    for (const [to, receipts] of this.#unsentReceipts) {
+      let [start, chars] = [0, 0];
+      for (const [i, receipt] of receipts.entries()) {
+        chars += JSON.stringify(receipt).length;
+        if (chars < CHARS_PER_MESSAGE && i < receipts.length - 1) continue;
+        this.#peers.send(to, receipts.slice(start, i + 1));
+        [start, chars] = [i + 1, 0];
+      }
     }
-    for (const [user, messages] of byUser) this.#node.emit('unreached', { user, messages });
+    this.#unsentReceipts.clear();
+  }
+
+  #reportDueBy(time: number): void {
+    const due = this.#awaited.takeDueBy(time);
+    if (due.length === 0) return;
+    if (!this.#listens) return this.#forward(due);
+    for (const [channel, messages] of Map.groupBy(due, ({ channel }) => channel)) {
+      const user = channel.slice(1);
+      for (const { json, user: sender } of messages) this.#ports.post?.(user, json, sender);
+      this.#node.emit('unreached', { user, messages: messages.map(({ json }) => messageOf(json)) });
+    }
+  }
+
+  /** A report is repeated until the listening node sends a receipt for it. */
+  #forward(due: readonly AwaitedMessage[]): void {
+    const { core, now } = this.#ports.context();
+    const listener = this.#chooseListener();
+    if (listener === undefined) return;
+    for (const message of due) {
+      const { json } = message;
+      for (let offset = 0; offset < json.length; offset += CHARS_PER_MESSAGE) {
+        const end = offset + CHARS_PER_MESSAGE;
+        const part: ReportPart = { from: core.id, offset, text: json.slice(offset, end), isLast: end >= json.length };
+        this.#peers.send(listener, part);
+      }
+      // a node that is leaving reads no channels, so it would not get the receipt
+      if (!this.#isLeaving && this.#awaited.hasRoomFor(message))
+        this.#awaited.add(message, now() + TIMEOUTS.unreachedAfterMs);
+    }
+  }
+
+  /** Prefers a node that is neither suspected nor draining, and forgets those that are no longer members. */
+  #chooseListener(): NodeId | undefined {
+    const { membership } = this.#ports.context().core;
+    let fallback: NodeId | undefined;
+    for (const [peer, announcedAt] of this.#listeningPeers) {
+      const member = membership.get(peer);
+      if (member?.state === 'alive' && member.record.state === 'alive') return peer;
+      if (member !== undefined && isLive(member)) fallback = peer;
+      if (member === undefined && performance.now() > announcedAt + UNKNOWN_PEER_MS) this.#listeningPeers.delete(peer);
+    }
+    return fallback;
   }
 }
 
@@ -157,6 +234,7 @@ function isReportable({ kind, replaces, key, data }: Entry): boolean {
   return kind === undefined && replaces === undefined && (key === undefined || data !== 'null');
 }
 
-function receiptOf({ channel, user, id }: Entry): string {
-  return `${channel}\n${user}\n${id}`;
+function messageOf(json: string): WireMessage {
+  const { encoding, ...message } = JSON.parse(json);
+  return encoding === 'base64' ? { ...message, data: decodeBase64(message.data) } : message;
 }

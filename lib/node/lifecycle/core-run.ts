@@ -160,7 +160,10 @@ export class CoreRun {
       },
       isAppBusy: () => this.#ports.isAppBusy(),
       mayStop: () => this.#ports.mayStop(),
-      onDrainProgress: (progress) => void setImmediate(() => node.emit('drain', progress)),
+      onDrainProgress: (progress) => {
+        if (progress.phase === 'leaving') setImmediate(() => this.#parts.unreached.onLeaving());
+        setImmediate(() => node.emit('drain', progress));
+      },
       onSuperseded: (generation) => void setImmediate(() => this.#ports.onLaterGeneration(generation)),
       onEvent: (event) => {
         log(event.type, describeEvent(event));
@@ -189,7 +192,10 @@ export class CoreRun {
         step((now) => this.core.onLinkUp(peer.id, peer.generation, now, dialledSeed));
       },
       announcement: () => this.settings.announcement(),
-      onAnnouncement: (peer, announcement) => this.settings.onAnnouncement(peer, announcement),
+      onAnnouncement: (peer, announcement) => {
+        this.settings.onAnnouncement(peer, announcement);
+        this.#parts.unreached.onAnnouncement(peer.id, announcement.wantsUnreached === true);
+      },
       onDown: (peer, why) => step((now) => this.core.onLinkDown(peer, why, now)),
       onQuiet: (peer) => step((now) => this.core.onLinkQuiet(peer, now)),
       onDialFailed: (seed, why, end) => {
@@ -224,6 +230,7 @@ export class CoreRun {
       step: this.#ports.step,
       announce: (announcement) => this.links.announce(announcement),
       allowLargeMessages: () => writes.allowLargeMessages(),
+      wantsUnreached: () => this.#parts.unreached.listens,
       warn: (text) => warnings.warn(text),
       notice: this.#parts.notice,
     });

@@ -12,6 +12,7 @@ import { Intake } from '../access/limits/intake.js';
 import { OwnPublishes } from '../access/limits/own-publishes.js';
 import { AdminLog, describeAct } from '../access/logs/admin-log.js';
 import type { AppCalls, AppContext } from '../app/calls.js';
+import { StreamPongs } from '../app/stream-pongs.js';
 import { Unreached } from '../app/unreached.js';
 import { Webhooks } from '../app/webhooks.js';
 import { ClientBacklogs } from '../entrances/connections/backlog.js';
@@ -113,7 +114,13 @@ export function createParts(setup: NodeSetup, lifecycle: PartsPorts) {
     pinger: new Pinger(slices),
     trend: new Trend(stats, context),
     silentWriters: new SilentWriters(context),
-    unreached: new Unreached(node, context, webhooks?.sendUnreached.bind(webhooks)),
+    unreached: new Unreached(node, {
+      context,
+      post: webhooks?.sendUnreached.bind(webhooks),
+      // a node that is starting has no links yet, and each new link begins with the announcement
+      announce: () => node.state === 'starting' || lifecycle.isStopped || lifecycle.run.settings.announce(),
+    }),
+    streamPongs: new StreamPongs(node, context),
   };
 }
 
@@ -149,6 +156,7 @@ export function createContext(parts: NodeParts, identity: Identity, url: string)
       (channel) => mayBeStopped(context, channel),
     ),
     unreached: parts.unreached,
+    streamPongs: parts.streamPongs,
     options,
     url,
     directUrls: failover ? new DirectUrls(url, options.seeds, failover.usesCookies) : null,

@@ -57,7 +57,7 @@ export interface NodeEvents {
    * after a node has taken over the slot, and every 5 minutes.
    */
   snapshot: [Snapshot];
-  /** No connection of the user has received these messages to `@user` within five seconds. Listen on all nodes. */
+  /** No connection of the user has confirmed these messages to `@user` within five seconds. It fires on one node that listens. */
   unreached: [event: { readonly user: string; readonly messages: readonly WireMessage<ReceivedData<`@${string}`>>[] }];
 }
 

@@ -53,6 +53,8 @@ export interface Announcement extends MemberPolicies {
   readonly settings: Readonly<Record<string, readonly string[]>>;
   /** The cluster may have messages above 64 KiB, so each client needs a longer queue. */
   readonly hasLargeMessages?: boolean;
+  /** The sender has a listener or a webhook for the event `unreached`, so all nodes have to look for such messages. */
+  readonly wantsUnreached?: boolean;
 }
 
 export function encodeAnnouncement(announcement: Announcement): Uint8Array {
@@ -67,7 +69,8 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
     list(digests).map((digest) => text(digest, DIGEST_BYTES_MAX)),
   ]);
   const large = value['hasLargeMessages'] === true && { hasLargeMessages: true };
-  return { ...readMemberPolicies(value), settings: Object.fromEntries(settings), ...large };
+  const unreached = value['wantsUnreached'] === true && { wantsUnreached: true };
+  return { ...readMemberPolicies(value), settings: Object.fromEntries(settings), ...large, ...unreached };
 }
 
 /** @throws Error if the value is malformed */

@@ -3,7 +3,12 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import test from 'ava';
+import { connect } from '../../../lib/client/index.js';
+import type { Unreached } from '../../../lib/node/app/unreached.js';
+import type { AllContexts } from '../../../lib/node/lifecycle/parts.js';
+import type { Node } from '../../../lib/node/node.js';
 import type { NodeEvents } from '../../../lib/node/process/events.js';
+import { TestLink } from '../link.js';
 import { call, startCluster, startNode, TestSocket, TestStream, until } from '../running.js';
 
 type Report = NodeEvents['unreached'][0];
@@ -23,7 +28,8 @@ test('only messages that no connection of their user took on any node are report
   for (const user of ['home', 'relayed', 'polling', 'reloading', 'carol']) await node!.publish(`@${user}`, 'hi');
   await node!.deleteMessage('@carol', (await node!.publish('@carol', 'deleted')).id);
   await node!.publish('room', 'hi');
-  await call(nodeOf('polling', false), '/v1/poll?user=polling&relay=1&after=start');
+  const { body } = await call(nodeOf('polling', false), '/v1/poll?user=polling&relay=1&after=start');
+  await call(nodeOf('polling', true), `/v1/poll?user=polling&relay=1&wait=0&after=${body.position}`);
   await TestStream.open(t, `${nodeOf('reloading', false).url}/v1/subscribe?user=reloading&relay=1&after=start`, {
     accept: 'text/event-stream',
   });
@@ -35,6 +41,79 @@ test('only messages that no connection of their user took on any node are report
     linesOf(reports).filter((line) => !line.endsWith('last')),
     ['carol hi'],
   );
+});
+
+/** The name of a user whose own channel the node owns. */
+function userAt(node: Node, prefix: string): string {
+  const users = Array.from({ length: 200 }, (_, i) => `${prefix}${i}`);
+  return users.find((user) => node.core.locate(`@${user}`).owner.id === node.id)!;
+}
+
+/** Adds a listener to the first node only, and resolves with its reports once all nodes know of it. */
+async function listenAtFirst(nodes: readonly Node[]): Promise<Report[]> {
+  const reports: Report[] = [];
+  nodes[0]!.on('unreached', (report) => reports.push(report));
+  await until(() => nodes.every((node) => ((node['context'] as AllContexts).unreached as Unreached).watches('@user')));
+  return reports;
+}
+
+for (const transport of ['websocket', 'sse', 'poll'] as const) {
+  test(`over ${transport}, the one node that listens learns what a silent client has missed, and nothing else`, async (t) => {
+    const nodes = await startCluster(t, 3, { relay: true });
+    const reports = await listenAtFirst(nodes);
+    // a load balancer, which passes each connection to the next node
+    const link = await TestLink.open(t, ...nodes);
+    const users = nodes.flatMap((node) => [userAt(node, 'a'), userAt(node, 'b')]);
+    const received: unknown[] = [];
+    for (const user of users) {
+      const client = connect(link.url, { user, transports: [transport] }).on('message', (m) => received.push(m.data));
+      t.teardown(() => client.close());
+      await client.ready();
+    }
+    const publishToAll = (data: string, to = users) =>
+      Promise.all(to.map((user) => nodes[0]!.publish(`@${user}`, data)));
+    await publishToAll('delivered');
+    await until(() => received.length === users.length);
+    // each node reports in order, so the delivered messages would come before these
+    const offline = nodes.map((node) => userAt(node, 'offline'));
+    await publishToAll('offline', offline);
+    await until(() => linesOf(reports).length >= offline.length);
+    link.stall();
+    await publishToAll('missed');
+    await until(() => linesOf(reports).length >= offline.length + users.length);
+    const expected = [...offline.map((user) => `${user} offline`), ...users.map((user) => `${user} missed`)];
+    t.deepEqual(linesOf(reports).sort(), expected.sort());
+  });
+}
+
+test('a page that begins to poll after a message has not received it', async (t) => {
+  const node = await startNode(t);
+  const reports = await listenAtFirst([node]);
+  await node.publish('@carol', 'hi');
+  const { body } = await call(node, '/v1/poll?user=carol&wait=0');
+  await call(node, `/v1/poll?user=carol&wait=0&after=${body.position}`);
+  await until(() => reports.length > 0);
+  t.deepEqual(linesOf(reports), ['carol hi']);
+});
+
+test('a node that does not listen forwards large and binary messages once, and its last ones when it leaves', async (t) => {
+  const nodes = await startCluster(t, 2);
+  const reports = await listenAtFirst(nodes);
+  const other = nodes[1]!;
+  const channel = `@${userAt(other, 'u')}`;
+  const data = ['"😀'.repeat(10_000), new Uint8Array(65_000).fill(7), 'second round', 'last'];
+  const reported = () => reports.flatMap(({ messages }) => messages.map((message) => message.data));
+  await other.publish(channel, data[0]);
+  await other.publish(channel, data[1]);
+  await until(() => reported().length >= 2);
+  // a report without a receipt would be repeated before this one
+  await other.publish(channel, data[2]);
+  await until(() => reported().length >= 3);
+  await other.publish(channel, data[3]);
+  await other.close();
+  await until(() => reported().includes('last'));
+  // a node that is leaving may repeat a report whose receipt is still on its way
+  t.deepEqual(reported().slice(0, 3), data.slice(0, 3));
 });
 
 test('--events-url gets unreached messages, all of them before a node has closed', async (t) => {

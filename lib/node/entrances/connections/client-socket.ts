@@ -14,6 +14,8 @@ export interface FrameReceiver {
   /** Returns false if it paused the socket instead of handling the frame. It gets the same frame again after the pause. */
   receive(data: Buffer, isBinary: boolean): boolean;
   onPing(data: Buffer): void;
+  /** The client has answered a ping whose content was this number. */
+  onPong?(number: number): void;
   /** ws has received a frame that violates the WebSocket protocol or is too large, and closes with 1002, 1007 or 1009. */
   onProtocolError(error: Error): void;
   onEnd(): void;
@@ -30,7 +32,7 @@ export class ClientSocket extends WebSocket {
     const { connection } = this;
     if (connection === null) return false;
     if (event === 'message') this.#receive(connection, first as Buffer, second as boolean);
-    else if (event === 'pong') connection.alive = true;
+    else if (event === 'pong') this.#onPong(connection, first as Buffer);
     else if (event === 'ping') connection.onPing(first as Buffer);
     else if (event === 'error') connection.onProtocolError(first as Error);
     else if (event === 'close') connection.onEnd();
@@ -63,6 +65,11 @@ export class ClientSocket extends WebSocket {
     }
     if (next < waiting.length) this.#pausedFrames = waiting.slice(next);
     else if (!this.isPaused) parseRest(this);
+  }
+
+  #onPong(connection: FrameReceiver, content: Buffer): void {
+    connection.alive = true;
+    if (content.length > 0) connection.onPong?.(Number(content.toString('latin1')));
   }
 
   #receive(connection: FrameReceiver, data: Buffer, isBinary: boolean): void {

@@ -29,8 +29,9 @@ const STRING_FRAME_BYTES_MAX = 4 * 1024;
 
 export type Framing = 'ws-json' | 'ws-msgpack' | 'sse' | 'ndjson';
 
+const PING = 0x89;
 /** An unmasked ping without content. */
-export const PING_FRAME = Buffer.from([0x89, 0]);
+export const PING_FRAME = Buffer.from([PING, 0]);
 
 let cachedEntry: Entry | undefined;
 let cachedFields = '';
@@ -45,6 +46,16 @@ function noFrames(): Record<Framing, ClientFrame | undefined> {
 /** The answer to a ping. It repeats the content of the ping, which has at most 125 bytes. */
 export function pongFrame(content: Buffer): ClientFrame {
   return webSocketFrame(PONG_FRAME, content);
+}
+
+/** A ping whose content is the number. It is a string, so that it joins the frames before it. */
+export function numberedPingFrame(number: number): ClientFrame {
+  const digits = String(number);
+  return String.fromCharCode(PING, digits.length) + digits;
+}
+
+export function isPing(frame: ClientFrame): boolean {
+  return bufferOf(frame)[0] === PING;
 }
 
 export function isPong(frame: ClientFrame): boolean {

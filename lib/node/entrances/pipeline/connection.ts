@@ -28,6 +28,7 @@ import type { Trend } from '../../services/inspection/trend.js';
 import type { ClientBacklog, ClientBacklogs } from '../connections/backlog.js';
 import { closeCodeOf } from '../connections/frames.js';
 import { HEARTBEAT_TICKS, type Pingable, type Pinger } from '../connections/pinger.js';
+import { ReadProgress } from '../connections/read-progress.js';
 import { SocketWriter } from '../connections/socket-writer.js';
 import type { WriteQueue } from '../connections/write-queue.js';
 
@@ -48,8 +49,13 @@ export interface ConnectionContext extends CoreAccess {
 
 /** Tracks which messages have reached the users to whose own channels they were sent: see app/unreached.ts. */
 export interface DeliveryWatcher {
-  watches(channel: string): boolean;
-  onTaken(user: string, entry: Entry): void;
+  /** What to pass to `onReached` once a client of this user has the entry; undefined if no node waits for that. */
+  receiptFor(user: string, entry: Entry): string | undefined;
+  onReached(user: string, receipt: string): void;
+  /** The entry is in the answer to a long-poll. */
+  onPolled(user: string, entry: Entry): void;
+  /** A long-poll continues at this position of the user's own channel. @throws HalodError `bad-position` */
+  onPollFrom(user: string, position: string): void;
 }
 
 /** Which nodes may serve a client, and where it starts in its user's own channel. */
@@ -70,8 +76,10 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   #user = '';
   /** The quotas that the connection uses; null for apps with the API key, and after the end. */
   protected allowance: Allowance | null;
-  /** The newest ephemeral message of each key, while the client reads too slowly; otherwise null. */
+  /** The ephemeral messages that wait because the client reads too slowly; null if it has caught up. */
   #newestValues: NewestValues | null = null;
+  /** Null until the node needs to know how far the client has read. */
+  #progress: ReadProgress | null = null;
   protected isClosed = false;
   protected wantsHeartbeats = false;
   /** Seconds since the last message or heartbeat. */
@@ -103,6 +111,10 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   protected abstract writeEntry(entry: Entry): void;
   protected abstract writeMessage(message: ServerMessage): void;
   protected abstract sendHeartbeat(): void;
+  /** False if the client only reads, like a plain `EventSource`. What was written to it then counts as read. */
+  protected abstract get answersPings(): boolean;
+  /** The client's answer must be passed to `onPong`. */
+  protected abstract writePing(number: number): void;
 
   /** @throws HalodError `bad-position` */
   protected openSession(access: Access, placement: SessionPlacement, address = this.allowance?.address ?? ''): Session {
@@ -128,20 +140,59 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   /** Delivers an entry. `wasMissed`: it comes from the history, so it is charged like an answer. */
   entry(entry: Entry, wasMissed: boolean): void {
     if (this.isClosed) return;
-    if (entry.kind === 'ephemeral' && this.isBehind) return this.#deferOrDrop(entry);
+    const mustWait = entry.kind === 'ephemeral' && (Boolean(this.#newestValues?.bytes) || !this.#hasRoomForEphemeral);
+    if (mustWait) this.#hold(entry);
+    else this.#deliver(entry, wasMissed);
+  }
+
+  #deliver(entry: Entry, wasMissed: boolean): void {
     this.#quietTicks = 0;
     this.#newestValues?.onEntry(entry);
-    // a delivery in the user's own channel keeps the message from being reported to the app as unreached
-    if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.#user, entry);
     this.context.stats.deliveries++;
     const queuedBefore = this.queuedBytes;
     try {
       this.writeEntry(entry);
-      if (wasMissed) this.chargeAnswer(this.queuedBytes - queuedBefore);
+      const bytes = this.queuedBytes - queuedBefore;
+      if (wasMissed) this.chargeAnswer(bytes);
       else this.context.trend.onDelivery(entry.time);
+      if (entry.kind === 'ephemeral') this.#countEphemeral(bytes);
+      else this.#awaitReceipt(entry);
     } catch (error) {
       this.onUnexpectedError(error);
     }
+  }
+
+  #countEphemeral(bytes: number): void {
+    if (!this.answersPings) return;
+    this.#progress ??= new ReadProgress();
+    if (this.#progress.onEphemeral(bytes, this.context.now())) this.#pingBehindData();
+  }
+
+  #awaitReceipt(entry: Entry): void {
+    const { unreached } = this.context;
+    const receipt = unreached.receiptFor(this.#user, entry);
+    if (receipt === undefined) return;
+    if (!this.answersPings) return unreached.onReached(this.#user, receipt);
+    this.#progress ??= new ReadProgress();
+    this.#progress.addReceipt(receipt);
+  }
+
+  #pingBehindData(): void {
+    if (!this.isClosed) this.writePing(this.#progress!.nextPing(this.context.now()));
+  }
+
+  /** For a transport that may lose the answer to a ping. */
+  protected pingAgainAfter(ms: number): void {
+    if (this.#progress !== null && this.#progress.unansweredSince + ms <= this.context.now()) this.#pingBehindData();
+  }
+
+  /** The client has read everything before the ping with this number. */
+  onPong(number: number): void {
+    if (this.#progress === null) return;
+    const { unreached, now } = this.context;
+    for (const receipt of this.#progress.onPong(number, now())) unreached.onReached(this.#user, receipt);
+    this.#releaseValues();
+    if (this.#progress.needsPing) this.#pingBehindData();
   }
 
   /** `chargedBytes`: charged to the quotas in place of the answer's real size. */
@@ -207,23 +258,33 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     this.sendHeartbeat();
   }
 
-  /** A slow client gets no ephemeral messages, except for the newest value of each key once it has caught up. */
-  #deferOrDrop(entry: Entry): void {
-    if (entry.key === undefined) return;
+  get #hasRoomForEphemeral(): boolean {
+    return !this.isBehind && this.#progress?.hasRoom !== false;
+  }
+
+  #hold(entry: Entry): void {
     if (this.#newestValues === null) this.#releaseValuesSoon();
     this.#newestValues ??= new NewestValues();
-    this.#newestValues.hold(entry);
+    this.#newestValues.hold(entry, this.context.now());
+  }
+
+  #releaseValues(): void {
+    while (!this.isGone() && this.#hasRoomForEphemeral) {
+      const entry = this.#newestValues?.take(this.context.now());
+      if (entry === undefined) return;
+      this.#deliver(entry, false);
+    }
   }
 
   #releaseValuesSoon(): void {
     const release = (): void => {
-      if (this.session !== null && this.isBehind) {
+      this.#releaseValues();
+      if (this.isGone() || this.#newestValues!.bytes === 0) {
+        this.#newestValues = null;
+      } else {
         this.context.backlog.update(this);
-        return this.#releaseValuesSoon();
+        this.#releaseValuesSoon();
       }
-      const values = this.#newestValues!;
-      this.#newestValues = null;
-      if (this.session !== null) for (const entry of values.release()) this.entry(entry, false);
     };
     setTimeout(
       this.context.boundary.guard(release, () => this.terminate()),
@@ -333,6 +394,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   /** This runs within a step of the core, so it must be fast and not throw. */
   override flush(): void {
     try {
+      if (this.#progress?.needsPing) this.#pingBehindData();
       super.flush();
       if (this.waitingBytes > 0) this.context.backlog.update(this);
     } catch (error) {
@@ -342,7 +404,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   }
 
   get waitingBytes(): number {
-    return (this.socket?.writableLength ?? 0) + (this.#newestValues?.bytes ?? 0);
+    return (this.socket?.writableLength ?? 0) + (this.#newestValues?.bytes ?? 0) + (this.#progress?.memoryBytes ?? 0);
   }
 
   get isInDebt(): boolean {

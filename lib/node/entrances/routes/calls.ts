@@ -82,7 +82,7 @@ const CALLS_BY_PATH = {
   subscribe: {
     method: 'GET',
     path: '/v1/subscribe',
-    query: ['channel', 'match', 'after', 'last', 'moves', 'presence', 'subscriptions'],
+    query: ['channel', 'match', 'after', 'last', 'moves', 'pongs', 'presence', 'subscriptions'],
     answer: STREAM,
   },
   poll: {
@@ -94,7 +94,7 @@ const CALLS_BY_PATH = {
   subscribeByBody: {
     method: 'POST',
     path: '/v1/subscribe',
-    query: ['moves', 'subscriptions'],
+    query: ['moves', 'pongs', 'subscriptions'],
     body: object({ channels: SUBSCRIPTIONS }),
     answer: STREAM,
   },

@@ -119,6 +119,12 @@ export function helloUser(call: Call, context: HelloContext): void {
   chargeAndSend(call, () => describeUser(call.request, call.access, context));
 }
 
+/** The client of a stream answers an event `ping`. */
+export function pong({ response, target }: UnidentifiedCall, { streamPongs }: SubscribeContext): void {
+  streamPongs.route(target.query.get('id') ?? '');
+  sendJson(response, 200, '{}');
+}
+
 export async function history(call: Call, context: ChannelCallContext): Promise<void> {
   const { query } = call.target;
   if (query.has('match')) return readByPattern('history', call, context);

@@ -206,7 +206,7 @@ function routeOf(name: CallName, { request, response, target }: UnidentifiedCall
   }
   const hello = path === CALLS.subscribe.path || path === CALLS.poll.path ? target.query.get('hello') : null;
   const route = hello === null ? ROUTES[name] : HELLO_ROUTES.get(hello);
-  if (route === undefined) throw new HalodError('bad-request', 'hello must be node or user');
+  if (route === undefined) throw new HalodError('bad-request', 'hello must be node, user or pong');
   return route;
 }
 

@@ -80,8 +80,9 @@ export const ROUTES = {
   ready: { allow: 'anyone', handle: operators.ready },
 } as const satisfies Record<CallName, HttpRoute>;
 
-/** By the value of `?hello=`, which turns a stream or a poll into one of the questions of hello.ts. */
+/** By the value of `?hello=`, which turns a stream or a poll into one of the questions of hello.ts, or the answer to a ping. */
 export const HELLO_ROUTES: ReadonlyMap<string, HttpRoute> = new Map<string, HttpRoute>([
   ['node', { allow: 'anyone', handle: handlers.helloNode }],
   ['user', { allow: CONNECTING, handle: handlers.helloUser }],
+  ['pong', { allow: 'anyone', handle: handlers.pong }],
 ]);

@@ -21,6 +21,7 @@ export const QUERY = {
   wait: described(COUNT, 'The seconds to wait for a message'),
   subscriptions: described(TEXT, 'For client libraries: the `digest` of the channels that the app has chosen'),
   moves: described(FLAG, 'Whether the client follows `move` events to other nodes'),
+  pongs: described(FLAG, 'For client libraries: whether the client answers `ping` events'),
   presence: described(
     TEXT,
     '`1` to also receive who reads the channels, or a JSON object with a presence request for each',

@@ -62,7 +62,8 @@ export function subscribe(reader: Reader, context: SubscribeContext): void {
   // if the client understands the message `move`, this node may move it later
   const movable = isSet(target.query, 'moves');
   const relay = mustRelay(reader, context);
-  new StreamConnection(response, { framing, access, movable, relay, ...reading }, allowance, context);
+  const answersPings = isSet(target.query, 'pongs');
+  new StreamConnection(response, { framing, access, movable, relay, answersPings, ...reading }, allowance, context);
 }
 
 /** Resolves with the body of the answer; null if the client was redirected. @throws HalodError */

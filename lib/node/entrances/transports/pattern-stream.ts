@@ -30,7 +30,7 @@ export class PatternEventStream extends StreamConnection {
     reading: PatternReading<PatternContext & StreamContext>,
   ) {
     const noChannels = { positions: new StreamPositions([]), starts: new Map(), presence: new Map() };
-    const start = { after: 'now', hasMismatchedPosition: false, relay: true, movable: false };
+    const start = { after: 'now', hasMismatchedPosition: false, relay: true, movable: false, answersPings: false };
     super(response, { ...request, ...noChannels, ...start }, allowance, reading.context);
     this.#reading = reading;
   }

@@ -56,8 +56,7 @@ export function poll(request: HttpPollRequest, context: PollContext, disconnecte
         },
         now: () => context.now(),
         render: (entry) => {
-          // keeps a message in the user's own channel from being reported to the app as unreached
-          context.unreached.onTaken(user, entry);
+          context.unreached.onPolled(user, entry);
           // older messages do not count towards the delivery latency, because they were waiting for the client
           if (entry.time >= askedAt) context.trend.onDelivery(entry.time);
           return jsonOf(entry);
@@ -110,7 +109,12 @@ export function poll(request: HttpPollRequest, context: PollContext, disconnecte
     stats.polls++;
     pinger.add(pingable);
     choiceOf(access)?.follow(follower);
-    guard(() => longPoll.start())();
+    guard(() => {
+      // the position confirms what earlier answers have brought
+      const ownPosition = rest.positions.positionOf(`@${user}`);
+      if (ownPosition !== undefined) context.unreached.onPollFrom(user, ownPosition);
+      longPoll.start();
+    })();
     disconnected.addEventListener('abort', () => longPoll.finish(NO_ERROR), { once: true });
   });
 }

@@ -24,6 +24,20 @@ import { ClientConnection, type ConnectionContext } from '../pipeline/connection
 export interface StreamContext extends ConnectionContext {
   /** Null unless the node is in an app's server, and the app has not set the option `relay`. */
   readonly directUrls: DirectUrls | null;
+  readonly streamPongs: PongRouter;
+}
+
+export interface PongReceiver {
+  onPong(number: number): void;
+}
+
+/** Brings the answers to pings to their streams, from whichever node: see app/stream-pongs.ts. */
+export interface PongRouter {
+  /** Returns the stream's name. The id of a ping is that name, a dot and the ping's number. */
+  add(stream: PongReceiver): string;
+  delete(name: string): void;
+  /** @throws HalodError `bad-request` unless `id` has the form of a ping's id */
+  route(id: string): void;
 }
 
 /** What a stream or a poll reads. */
@@ -46,6 +60,8 @@ export interface StreamRequest extends HttpReading {
   readonly relay: boolean;
   /** The client follows `move` events to other nodes, and goes elsewhere if this one falls silent. */
   readonly movable: boolean;
+  /** The client answers each event `ping` with a request. */
+  readonly answersPings: boolean;
 }
 
 const HEADERS = {
@@ -58,6 +74,8 @@ const HEARTBEAT = { sse: Buffer.from(':\n\n'), ndjson: Buffer.from('\n') } as co
 /** `error` is renamed, because EventSource has its own event of that name. */
 const SSE_EVENTS: Partial<Record<string, string>> = { error: 'refused' };
 const UNNAMED_EVENT = '';
+/** The answer to a ping is a request of its own, which may be lost while the stream works. */
+const PING_AGAIN_MS = 1_000;
 
 export class StreamConnection extends ClientConnection<StreamContext> {
   readonly #response: ServerResponse;
@@ -69,6 +87,9 @@ export class StreamConnection extends ClientConnection<StreamContext> {
   /** The last entry's position, if it is not in `#positions` yet. It is added when another message needs it. */
   #lastPosition: string | null = null;
   readonly #hasMismatchedPosition: boolean;
+  readonly #answersPings: boolean;
+  /** Its name at the `PongRouter`; null until the first ping. */
+  #name: string | null = null;
 
   constructor(response: ServerResponse, request: StreamRequest, allowance: Allowance, context: StreamContext) {
     super(context, allowance);
@@ -79,6 +100,7 @@ export class StreamConnection extends ClientConnection<StreamContext> {
     const hasOneChannel = request.positions.channels.length === 1 && !(request.positions instanceof ChosenPositions);
     this.#sharesFrames = hasOneChannel || !this.#sendsJointPosition;
     this.#hasMismatchedPosition = request.hasMismatchedPosition;
+    this.#answersPings = request.answersPings;
     this.wantsHeartbeats = request.movable;
     context.stats.streams++;
     response.useChunkedEncodingByDefault = false;
@@ -156,13 +178,28 @@ export class StreamConnection extends ClientConnection<StreamContext> {
   }
 
   ping(): void {
-    // the client cannot answer, so it never times out
+    // the client does not answer heartbeats, so it never times out
     this.alive = true;
     if (!this.wantsHeartbeats) this.sendHeartbeat();
   }
 
   protected sendHeartbeat(): void {
     if (!this.isClosed) this.push(HEARTBEAT[this.#framing]);
+  }
+
+  protected get answersPings(): boolean {
+    return this.#answersPings;
+  }
+
+  protected writePing(number: number): void {
+    this.#name ??= this.context.streamPongs.add(this);
+    const json = JSON.stringify({ type: 'ping', id: `${this.#name}.${number}` });
+    this.push(streamFrame(this.#framing === 'sse' ? sseBlock('ping', '', json) : `${json}\n`));
+  }
+
+  override onTick(): void {
+    super.onTick();
+    this.pingAgainAfter(PING_AGAIN_MS);
   }
 
   onPingTimeout(): void {
@@ -266,6 +303,7 @@ export class StreamConnection extends ClientConnection<StreamContext> {
   #onEnd(): void {
     this.isClosed = true;
     this.context.stats.streams--;
+    if (this.#name !== null) this.context.streamPongs.delete(this.#name);
     this.socketClosed();
   }
 }

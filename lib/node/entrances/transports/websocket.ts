@@ -26,7 +26,9 @@ import {
   type ClientFrame,
   closeReason,
   isBinaryFrame,
+  isPing,
   isPong,
+  numberedPingFrame,
   PING_FRAME,
   payloadOf,
   pongFrame,
@@ -183,6 +185,14 @@ export abstract class WebSocketConnection<Command>
     this.push(PING_FRAME);
   }
 
+  protected get answersPings(): boolean {
+    return true;
+  }
+
+  protected writePing(number: number): void {
+    this.push(numberedPingFrame(number));
+  }
+
   onPingTimeout(): void {
     // on a slow link, the answer may wait behind a large frame that is still arriving
     if (!this.isClosed && (this.socket?.bytesRead ?? 0) > this.#bytesReadAtPing) return;
@@ -210,7 +220,7 @@ export abstract class WebSocketConnection<Command>
 
   protected override write(socket: Socket, frame: ClientFrame): void {
     if (bypassesWs) super.write(socket, frame);
-    else if (frame === PING_FRAME) this.#ws.ping();
+    else if (isPing(frame)) this.#ws.ping(payloadOf(frame));
     else if (isPong(frame)) this.#ws.pong(payloadOf(frame));
     else this.#ws.send(payloadOf(frame), { binary: isBinaryFrame(frame), compress: false });
   }

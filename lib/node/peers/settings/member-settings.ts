@@ -23,6 +23,7 @@ export interface MemberSettingsPorts extends ClusterRetentionPorts {
   announce(announcement: Announcement): void;
   /** Called once this node or a peer accepts messages above 64 KiB. A peer says so before it sends one. */
   allowLargeMessages(): void;
+  wantsUnreached(): boolean;
 }
 
 interface PeerSettings {
@@ -87,15 +88,21 @@ export class MemberSettings {
   announcement(): Announcement {
     if (this.#digestedOptions === null) void this.#computeDigests();
     const large = this.#hasLargeMessages && { hasLargeMessages: true };
-    return { ...this.#retention.export(this.#ports.now()), settings: this.#digests, ...large };
+    const unreached = this.#ports.wantsUnreached() && { wantsUnreached: true };
+    return { ...this.#retention.export(this.#ports.now()), settings: this.#digests, ...large, ...unreached };
+  }
+
+  /** Call it when the announcement has changed. */
+  announce(): void {
+    const hasHadLink = this.#digestedOptions !== null;
+    if (hasHadLink) this.#ports.announce(this.announcement());
   }
 
   #allowLargeMessages(): void {
     if (this.#hasLargeMessages) return;
     this.#hasLargeMessages = true;
     this.#ports.allowLargeMessages();
-    const hasHadLink = this.#digestedOptions !== null;
-    if (hasHadLink) this.#ports.announce(this.announcement());
+    this.announce();
   }
 
   onAnnouncement({ id, generation }: LinkPeer, announcement: Announcement): void {

@@ -1,5 +1,6 @@
 /** What a slow reader gets of messages with a key and `keep: false`. */
 
+import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import type { Node } from '../../../../lib/node/node.js';
 import { append } from '../../../../lib/node/process/core-queries.js';
@@ -18,8 +19,10 @@ function flood(node: Node): Promise<unknown> {
   return Promise.all(Array.from({ length: COUNT }, (_, n) => append(context, draft(n), context.now())));
 }
 
-const numbersOf = (messages: readonly WireMessage[]) =>
-  messages.filter(({ key }) => key !== undefined).map(({ data }) => (data as { n: number }).n);
+const newestOf = (messages: readonly WireMessage[]) =>
+  Object.fromEntries(
+    messages.flatMap(({ key, data }) => (key === undefined ? [] : [[key, (data as { n: number }).n]])),
+  );
 
 test('a slow WebSocket gets the newest of each key, at the position that it has reached by then', async (t) => {
   const node = await startNode(t);
@@ -30,8 +33,7 @@ test('a slow WebSocket gets the newest of each key, at the position that it has 
   await node.publish('room', { n: -1 }, { key: 'k0', keep: false });
   const { position } = await node.publish('room', 'kept');
   socket.ws.resume();
-  await until(() => numbersOf(socket.of('message')).at(-1) === -1);
-  t.deepEqual(numbersOf(socket.of('message')).slice(-3), [COUNT - 2, COUNT - 1, -1]);
+  await until(() => isDeepStrictEqual(newestOf(socket.of('message')), { k0: -1, k1: COUNT - 2, k2: COUNT - 1 }));
   t.true(socket.of('message').length < 5 * COUNT);
   t.is(socket.of('message').at(-1)!.position, position);
 });
@@ -42,9 +44,10 @@ test('a slow stream and a long-poll get the newest of each key', async (t) => {
   const polled = call(node, '/v1/poll?channel=room&wait=20');
   await until(() => node.stats.polls === 1 && stream.events.some(({ event }) => event === 'subscribed'));
   await flood(node);
-  await until(() => stream.blocks.at(-1)!.includes(`"n":${COUNT - 1},`));
+  const newest = { k0: COUNT - 3, k1: COUNT - 2, k2: COUNT - 1 };
+  await until(() => isDeepStrictEqual(newestOf(stream.messages.map(({ data }) => data)), newest));
   for (const messages of [stream.messages.map(({ data }) => data), (await polled).body.messages]) {
     t.true(messages.length < COUNT);
-    t.deepEqual(numbersOf(messages).slice(-3), [COUNT - 3, COUNT - 2, COUNT - 1]);
+    t.deepEqual(newestOf(messages), newest);
   }
 });
