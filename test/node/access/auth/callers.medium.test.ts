@@ -57,7 +57,11 @@ test('the questions before a stream or a poll admit the callers of their rows', 
   for (const [question, allowed] of Object.entries(HELLO_ROWS))
     for (const path of ['subscribe', 'poll'])
       for (const caller of ALL) {
-        const outcome = await outcomeOf(`${node.url}/v1/${path}?hello=${question}`, 'GET', bearer(caller));
+        const outcome = await outcomeOf(
+          `${node.url}/v1/${path}?hello=${question}&id=node.sixteen-letters0.0`,
+          'GET',
+          bearer(caller),
+        );
         t.is(outcome, expectedOf(caller, allowed), `${question}: ${caller}`);
       }
 });

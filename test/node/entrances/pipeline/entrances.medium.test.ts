@@ -50,7 +50,11 @@ function entrancesOf(name: CallName): Entrance[] {
 const SOCKET: Entrance = { method: 'UPGRADE', path: '/v1/socket/db', allowed: ['token'] };
 const ENTRANCES: readonly Entrance[] = [
   SOCKET,
-  ...Object.entries(HELLO_ROWS).map(([name, allowed]) => ({ method: 'GET', path: `/v1/poll?hello=${name}`, allowed })),
+  ...Object.entries(HELLO_ROWS).map(([name, allowed]) => ({
+    method: 'GET',
+    path: `/v1/poll?hello=${name}&id=node.sixteen-letters0.0`,
+    allowed,
+  })),
   ...Object.entries(API_ROWS)
     .filter(([method]) => !NOT_SUPPORTED.split(' ').includes(method))
     .flatMap(([method, allowed]) =>

@@ -90,7 +90,7 @@ export const ROWS: Readonly<Record<CallName, Row>> = {
   drain: [[], '/v1/drain', {}],
 };
 
-export const HELLO_ROWS: Readonly<Record<string, readonly TestCaller[]>> = { node: ALL, user: CONNECTING };
+export const HELLO_ROWS: Readonly<Record<string, readonly TestCaller[]>> = { node: ALL, user: CONNECTING, pong: ALL };
 
 export const NOT_SUPPORTED =
   'subscribe refresh rpc shared_poll_publish map_publish map_remove map_read_state map_read_stream map_stats map_clear';
