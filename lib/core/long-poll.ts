@@ -363,7 +363,7 @@ export class LongPoll<M> implements SessionSink {
     if (this.#isFinished) return;
     this.#isFinished = true;
     const heldValues = error === null ? this.#newestValues : null;
-    const take = () => heldValues?.take(this.#ports.now(), (channel) => this.#request.positions.positionOf(channel));
+    const take = () => heldValues?.take((channel) => this.#request.positions.positionOf(channel));
     for (let entry = take(); entry !== undefined; entry = take()) this.messages.push(this.#ports.render(entry));
     this.#ports.onFinished(error);
     for (const done of this.#onRefreshed ?? []) done();

@@ -78,7 +78,7 @@ export const CLIENT_LIMITS = {
   retryCapMs: 1_000,
   /** How often deadlines are checked. */
   sweepMs: 250,
-  /** A message with `keep: false` waits this long to be sent. The newest value of a key also waits out a slow link. */
+  /** A message with `keep: false` waits this long for a connection or, unless it has a key, ahead of later ones. */
   ephemeralWaitMs: 1_000,
   /** How many of them may wait. */
   ephemeralsMax: 1_024,

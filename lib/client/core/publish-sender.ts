@@ -58,6 +58,7 @@ export class PublishSender {
   readonly #overdueFrames = new Map<number, SentFrame>();
   readonly #ephemerals = new EphemeralQueue();
   readonly #ephemeralWindow = new EphemeralWindow();
+  #lastEphemeralAt = 0;
   #lastRef = 0;
   #flushRequested = false;
   /** Publishes in the windows of all queues. */
@@ -94,6 +95,7 @@ export class PublishSender {
   publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
     if (this.#checkDeadlinesAt === NEVER) this.#checkDeadlinesAt = now + CLIENT_LIMITS.sweepMs;
     if (item.kind === 'ephemeral') {
+      this.#lastEphemeralAt = now;
       this.#ephemerals.add(new PendingPublish(item, done, now + CLIENT_LIMITS.ephemeralWaitMs, ownId));
       return this.#requestFlush();
     }
@@ -421,9 +423,10 @@ export class PublishSender {
   #checkDeadlines(now: number): void {
     const isIdle = this.pending + this.#ephemerals.length + this.#frames.size === 0;
     this.#checkDeadlinesAt = isIdle ? NEVER : now + CLIENT_LIMITS.sweepMs;
-    // the last value of a key must arrive, however slow the link is
+    // on a slow link, a message only expires to make way for later ones, and never if it is the last value of its key
     const waitsForRoom = this.#ephemeralCharsInFlight() > 0;
-    const hasExpired = ({ deadlineAt, item }: PendingPublish) => deadlineAt <= now && !(waitsForRoom && item.key);
+    const hasExpired = ({ deadlineAt, item }: PendingPublish) =>
+      waitsForRoom ? !item.key && deadlineAt <= this.#lastEphemeralAt : deadlineAt <= now;
     for (const publish of this.#ephemerals.take(hasExpired)) publish.drop();
     for (const frame of this.#frames.values()) {
       if (now < frame.sentAt + TIMEOUTS.answerMs) break;

@@ -579,10 +579,12 @@ test('on a slow uplink, a stored message passes ephemeral ones, of which the new
   for (let n = 0; n < 2_000; n++) publish({ kind: 'ephemeral', data: '"typing"' });
   publish({ data: '"chat"' });
   t.deepEqual(sentData(s), ['"chat"']);
-  s.advance(1_500);
+  s.advance(1_000);
+  publish({ kind: 'ephemeral', key: 'k0', data: '2000' });
+  s.advance(500);
   answer(s, connection, unanswered, stored);
-  t.deepEqual(sentData(s), ['1998', '1999']);
-  t.is(outcomes.filter((outcome) => !('error' in outcome)).length, 3_998);
+  t.deepEqual(sentData(s), ['2000', '1999']);
+  t.is(outcomes.filter((outcome) => !('error' in outcome)).length, 3_999);
 });
 
 test('an ephemeral value that waits is not sent after a stored value of its key', (t) => {

@@ -11,7 +11,7 @@ import { parsePosition } from '../../../wire/position/position.js';
 import { Deque } from '../../runtime/memory/deque.js';
 
 const MESSAGE_OVERHEAD_BYTES = 500;
-/** A message without a key is dropped once it has waited this long. */
+/** A message without a key is dropped if it still waits when another arrives this much later. So a burst arrives in full. */
 const UNKEYED_WAIT_MS = 2_000;
 const NO_BYTES = Buffer.alloc(0);
 /** All slow readers of a message share one copy of it. */
@@ -64,11 +64,7 @@ export class NewestValues {
   }
 
   /** Removes and returns the next message. `positionOf`: where the reader is, if it has not got all entries of the channel. */
-  take(
-    now: number,
-    positionOf = (channel: string): string | undefined => this.#positions.get(channel),
-  ): Entry | undefined {
-    this.#expire(now);
+  take(positionOf = (channel: string): string | undefined => this.#positions.get(channel)): Entry | undefined {
     const [name, entry] = this.#values.entries().next().value ?? [];
     if (entry === undefined) return undefined;
     this.#delete(name!);

@@ -270,7 +270,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
 
   #releaseValues(): void {
     while (!this.isGone() && this.#hasRoomForEphemeral) {
-      const entry = this.#newestValues?.take(this.context.now());
+      const entry = this.#newestValues?.take();
       if (entry === undefined) return;
       this.#deliver(entry, false);
     }

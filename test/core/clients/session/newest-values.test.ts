@@ -16,7 +16,7 @@ test('every key gets its turn, however often it changes', (t) => {
   const keys = ['a', 'b', 'c'];
   const taken = keys.map((_, round) => {
     for (const key of keys) values.hold(message(`${round}`, key), 0);
-    const { key, data } = values.take(0)!;
+    const { key, data } = values.take()!;
     return `${key}${data}`;
   });
   t.deepEqual(taken, ['a0', 'b1', 'c2']);
@@ -26,9 +26,9 @@ test('messages without a key expire and make room, whereas the value of a key st
   const values = new NewestValues();
   values.hold(message('"last"', 'cursor'), 0);
   for (let i = 0; i < 10_000; i++) values.hold(message('"old"'), 0);
-  values.hold(message('"recent"'), 1_000);
+  values.hold(message('"recent"'), 2_000);
   t.deepEqual(
-    [1, 2, 3].map(() => values.take(2_000)?.data),
+    [1, 2, 3].map(() => values.take()?.data),
     ['"last"', '"recent"', undefined],
   );
   t.is(values.bytes, 0);
