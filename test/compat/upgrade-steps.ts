@@ -34,6 +34,7 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
       'route GET /v1/cluster answer.accessWarnings',
     ],
   },
+  { title: 'Let your sources save their position.' },
   { title: 'Replace `node.share`.', removes: ['export halod Node.share'] },
   {
     title: 'Remove ignored arguments from calls that delete or revoke.',
