@@ -9,18 +9,22 @@ import { LiveQuery, queryHashOf } from '../../lib/views/queries/live-query.js';
 import { SeededRandom } from '../sim/world-random.js';
 
 /** A row's value is null once it is deleted. */
-type Change = readonly [id: number, value: number | null];
+type Change = readonly [id: number, value: number | null, commit: number];
 type Rows = Record<number, number>;
 type Data = Rows | { pages: Rows[]; pageParams: number[] };
 
 const ROWS_PER_PAGE = 6;
 const PAGES = 2;
+const LAST_COMMIT = -1;
 const queryKey = ['rows'];
 
 const pageOf = (rows: Rows, page: number): Rows =>
   Object.fromEntries(Object.entries(rows).filter(([id]) => Math.floor(Number(id) / ROWS_PER_PAGE) === page));
 
-function changed(rows: Rows, [id, value]: Change): Rows {
+/** Rows may name their last commit. Older changes are then ignored, as by a chat that adds only newer messages. */
+function changed(rows: Rows, [id, value, commit]: Change): Rows {
+  if (commit <= rows[LAST_COMMIT]!) return rows;
+  if (LAST_COMMIT in rows) rows = { ...rows, [LAST_COMMIT]: commit };
   const { [id]: _, ...others } = rows;
   return value === null ? others : { ...others, [id]: value };
 }
@@ -64,6 +68,7 @@ class World {
     this.#isInfinite = isInfinite;
     this.#apply = hasApply ? applyChange : undefined;
     this.#hasFaults = hasFaults;
+    if (this.#fails(0.5)) this.#database[LAST_COMMIT] = 0;
   }
 
   get shown(): Data | undefined {
@@ -79,7 +84,8 @@ class World {
   }
 
   commit(): void {
-    const change = [this.#random.below(PAGES * ROWS_PER_PAGE), this.#fails(0.3) ? null : ++this.#commits] as const;
+    const commit = ++this.#commits;
+    const change = [this.#random.below(PAGES * ROWS_PER_PAGE), this.#fails(0.3) ? null : commit, commit] as const;
     this.#database = changed(this.#database, change);
     this.#outbox.push(change);
   }

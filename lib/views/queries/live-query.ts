@@ -147,10 +147,12 @@ export class LiveQuery implements MessageReceiver {
   }
 
   #applyNew(): void {
+    // the earlier messages come first
+    if (this.#lookingBackFrom) return;
     const query = this.#query;
     const fresh = this.#received.slice(this.#appliedCount);
-    // a running fetch will overwrite their changes, and so will the earlier messages
-    if (!this.#isFetching && !this.#lookingBackFrom) this.#received = [];
+    // a running fetch will overwrite their changes
+    if (!this.#isFetching) this.#received = [];
     this.#appliedCount = this.#received.length;
     if (query?.state.data === undefined) return;
     let { data } = query.state;
