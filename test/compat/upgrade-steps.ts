@@ -34,6 +34,8 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
       'route GET /v1/cluster answer.accessWarnings',
     ],
   },
+  { title: 'Listen for `error` instead of catching `too-many` from `subscribe`.' },
+  { title: 'Read `error` from `useMessages`.' },
   { title: 'Let your sources save their position.' },
   { title: 'Replace `node.share`.', removes: ['export halod Node.share'] },
   {

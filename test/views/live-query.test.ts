@@ -221,6 +221,9 @@ class World {
   }
 }
 
+/** A rare seed: the page applies a message after a gap, and unmounts before it has fetched again. */
+const UNMOUNT_AFTER_GAP = 37_851;
+
 test.before(() => {
   mock.timers.enable({ apis: ['setTimeout', 'Date'], now: 1 });
   mock.method(performance, 'now', () => Date.now());
@@ -228,7 +231,8 @@ test.before(() => {
 test.after.always(() => mock.reset());
 
 test.serial('the cache always ends equal to the database', async (t) => {
-  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 1_000); seed++) {
+  const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 1_000) }, (_, i) => i);
+  for (const seed of [UNMOUNT_AFTER_GAP, ...seeds]) {
     const random = new SeededRandom(seed);
     const world = new World(random, { isInfinite: random.chance(0.5), hasApply: random.chance(0.8) });
     const commitAndSend = (): void => {

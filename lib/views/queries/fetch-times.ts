@@ -59,6 +59,11 @@ export class FetchTimes {
     return (query && this.#fetches.get(query)) ?? {};
   }
 
+  /** Treats the query's data as being of unknown age. */
+  forgetLoad(query: CachedQuery | undefined): void {
+    if (query) this.#fetches.set(query, { running: this.get(query).running });
+  }
+
   /** Calls `listener` after each event of the query. */
   listen(queryHash: string, listener: (change: QueryChange) => void): () => void {
     const listeners = this.#listeners.get(queryHash) ?? new Set();

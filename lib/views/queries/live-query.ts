@@ -89,6 +89,8 @@ export class LiveQuery implements MessageReceiver {
   }
 
   stop(): void {
+    // the data may have later changes, which would put the missed ones out of order at the next mount
+    if (this.#isOutdated) this.#times.forgetLoad(this.#query);
     this.#forgetMessages();
     this.#stopListening();
     clearTimeout(this.#timer);

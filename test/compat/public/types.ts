@@ -13,6 +13,7 @@ const PUBLIC_OF_CORE = new Set(['id', 'state', 'cluster', 'locate']);
 const INTERNAL: Readonly<Record<string, readonly string[]>> = {
   Node: ['endDrainAfter', 'eventStream', 'refuseClients'],
   AppSubscription: ['attach'],
+  Client: ['subscribeOrThrow'],
   Subscription: [
     'deliver',
     'end',
