@@ -75,6 +75,10 @@ export const LIMITS = {
   userInfoBytesMax: 1 * KiB,
   /** If a channel has more users, clients see only how many there are. */
   presenceListedMax: 1_000,
+  /** Connections of one user whose states presence lists. */
+  presenceStatesMax: 16,
+  /** The states that presence lists for one user, together. */
+  presenceStatesBytesMax: 2 * KiB,
   /** User names that one node reports when another counts the distinct users of a channel. */
   presenceNamedMax: 10_000,
   /** Users in one report to the owner of a channel. */

@@ -6,8 +6,11 @@ import { ignore } from './view.js';
 
 /** What `usePresence` returns. `S` is the type of each member's `state`. */
 export interface SharedPresence<S> extends Omit<Presence, 'members'>, Omit<ViewStatus, 'status'> {
-  /** The users, each with `info` and `state`. The list is empty while the channel is not being read. */
-  readonly members: readonly (Omit<Presence['members'][number], 'state'> & { readonly state?: S })[];
+  /** The users, each with `info`, `state`, and the `states` of all tabs. The list is empty while the channel is not being read. */
+  readonly members: readonly (Omit<Presence['members'][number], 'state' | 'states'> & {
+    readonly state?: S;
+    readonly states: readonly Partial<S>[];
+  })[];
 }
 
 type Shown = Presence & Omit<ViewStatus, 'status'>;

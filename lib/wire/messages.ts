@@ -46,8 +46,10 @@ export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden' | '
 export interface PresenceRequest {
   /** The client's own state in this channel, any JSON value. */
   readonly state?: unknown;
-  /** How long ago the state was set. If several connections of a user set one, the latest counts. */
+  /** How long ago the state was set. Of all connections of a user, the latest state is the member's `state`. */
   readonly ageMs?: number;
+  /** An id that the client keeps across its connections, so that they have one entry in `states`. */
+  readonly tab?: string;
   /** The version of the list that the client already has. */
   readonly known?: string;
 }
@@ -60,6 +62,11 @@ export interface PresentMember {
   readonly info?: unknown;
   /** What the user's client has set for this channel. With several devices, the state that was sent last applies. */
   readonly state?: unknown;
+  /**
+   * One state for each of the user's tabs and devices that use presence in this channel, in no particular order. It is `{}` for a tab
+   * that has set none. Beyond 16 states or 2 KiB together, those that changed longest ago are left out.
+   */
+  readonly states: readonly Readonly<Record<string, unknown>>[];
 }
 
 export type ClientMessage =

@@ -48,7 +48,7 @@ export interface Presence {
   readonly users: readonly string[];
   /** The number of all users, not counting anonymous readers. */
   readonly count: number;
-  /** Up to 1,000 users, each with `info` and `state`. */
+  /** Up to 1,000 users, each with `info`, `state` and `states`. */
   readonly members: readonly PresentMember[];
   /** The number of readers without a user. */
   readonly anonymous: number;

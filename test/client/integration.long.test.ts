@@ -64,7 +64,7 @@ for (const transport of TRANSPORTS) {
       t.like(await alice.presence('room'), { count: 0 }, 'alice only reads');
       // on an open node, a client without a user has the app's rights
       const presence = await bob.presence(ownChannel);
-      t.deepEqual(presence, { users: [user], count: 1, members: [{ user }], anonymous: 0 });
+      t.deepEqual(presence, { users: [user], count: 1, members: [{ user, states: [] }], anonymous: 0 });
     },
   );
 

@@ -31,7 +31,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const satisfies readonly
     const alice = connectAs('alice', 0).subscribe('room', { presence: { status: 'online' } });
     const seen = recordEvents(alice);
     await until('alice sees herself', () => usersIn(alice) === 'alice');
-    t.deepEqual(alice.members, [{ user: 'alice', state: { status: 'online' } }]);
+    t.deepEqual(alice.members, [{ user: 'alice', state: { status: 'online' }, states: [{ status: 'online' }] }]);
     const bobsClient = connectAs('bob', 1);
     const bob = bobsClient.subscribe('room', { presence: true });
     await until('bob sees both', () => usersIn(bob) === 'alice,bob');
@@ -105,5 +105,38 @@ for (const transport of ['websocket', 'sse', 'poll'] as const satisfies readonly
     }
     await until('bob has gone on reading', () => received.length >= 2);
     t.deepEqual(received, [1, 2]);
+  });
+}
+
+for (const transport of ['websocket', 'sse', 'poll'] as const satisfies readonly TransportName[]) {
+  test.serial(`over ${transport}: a typing mark stays while a second tab opens, reloads and closes`, async (t) => {
+    const cluster = await ClientTestCluster.start(2);
+    t.teardown(() => cluster.close());
+    const openTab = (user: string) => {
+      const client = connect(cluster.urls, { user, transports: [transport] });
+      t.teardown(() => client.close());
+      return { client, room: client.subscribe('room', { presence: { typing: false } }) };
+    };
+    const { client, room } = openTab('alice');
+    const marksIn = ({ members }: Pick<Subscription, 'members'>) =>
+      members
+        .find(({ user }) => user === 'bob')
+        ?.states.map(({ typing }) => typing)
+        .sort()
+        .join();
+    const first = openTab('bob');
+    await until('bob has one tab', () => marksIn(room) === 'false');
+    first.room.setPresence({ typing: true });
+    await until('bob types', () => marksIn(room) === 'true');
+    const seen = new Set<string | undefined>();
+    room.on('presence', () => seen.add(marksIn(room)));
+    for (const round of [1, 2]) {
+      const second = openTab('bob');
+      await until(`bob has two tabs in round ${round}`, () => marksIn(room) === 'false,true');
+      t.is(marksIn(await client.presence('room')), 'false,true');
+      await second.client.close();
+      await until('the second tab is gone', () => marksIn(room) === 'true');
+    }
+    t.deepEqual([...seen].sort(), ['false,true', 'true']);
   });
 }

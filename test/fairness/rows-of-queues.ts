@@ -83,7 +83,7 @@ export const ROWS_OF_QUEUES: readonly StoreRow[] = [
     () => {
       const ended = new EndedReaders();
       const leave = (user: string, channel: string): boolean => {
-        ended.add(channel, { user, info: '', state: '"a state"', stateAt: 0 }, 0);
+        ended.add(channel, { user, info: '', state: '"a state"', stateAt: 0, tabs: [] }, 0);
         return ended.of(channel, 0).length > 0;
       };
       times(ENDED_READERS_MAX, (i) => leave('eve', `room${i}`));

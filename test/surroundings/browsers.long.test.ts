@@ -288,7 +288,8 @@ for (const name of ['Chromium', 'Firefox'] as const) {
       for (const [i, page] of tabs.entries()) await page.evaluate(`client.publish('room125', ${i})`);
       for (const page of tabs) await expectIn(t, page, 'got', [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
       for (const page of tabs) await page.evaluate('mine.setPresence({ ok: true })');
-      for (const page of tabs) await expectIn(t, page, 'mine.members', [{ user: 'ann', state: { ok: true } }]);
+      for (const page of tabs)
+        await expectIn(t, page, 'mine.members', [{ user: 'ann', state: { ok: true }, states: [{ ok: true }] }]);
     },
   );
 }

@@ -97,6 +97,7 @@ const REACTIVE = Object.entries({ vue: '.value', svelte: '' }).map(
   is<string | undefined>()(${hooks}.useChannelState(() => ({ match: «answer:{id}:*» }) as const).state${value}.get(id)?.get(id));
   ${hooks}.useMessages(() => «chat:{id}», (m) => is<Chat>()(m.data));
   is<boolean | undefined>()(${hooks}.usePresence(id, () => ({ typing: maybe })).members${value}[0].state?.typing);
+  is<boolean | undefined>()(${hooks}.usePresence(id, () => ({ typing: maybe })).members${value}[0].states[0].typing);
   is<string>()(${hooks}.useStream(() => (maybe ? «answer:{id}» : undefined)).text${value});
   ✗ ${hooks}.useStream(() => 'chat:1');`,
 );

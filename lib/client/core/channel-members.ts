@@ -12,13 +12,16 @@ export class ChannelMembers {
   /** This client's own presence state, and when it was set. */
   state: unknown;
   #stateAt: number;
+  readonly #tab: string | undefined;
   /** By user; null before the first list, and if there are too many members to list. */
   #members: Map<string, PresentMember> | null = null;
   #counts = { count: 0, anonymous: 0 };
   /** The version of the list (see `isLater`); '' before the first list. */
   #version = '';
 
-  constructor(state: unknown, now: number) {
+  /** `tab`: the id by which nodes recognize the client's connections. Without it, each connection has its own entry in `states`. */
+  constructor(state: unknown, now: number, tab?: string) {
+    this.#tab = tab;
     this.state = state;
     this.#stateAt = now;
   }
@@ -32,6 +35,7 @@ export class ChannelMembers {
   requestAt(now: number): PresenceRequest {
     const ageMs = Math.max(0, Math.round(now - this.#stateAt));
     return {
+      ...(this.#tab && { tab: this.#tab }),
       ...(this.state === undefined ? {} : { state: this.state, ageMs }),
       ...(this.#version === '' ? {} : { known: this.#version }),
     };
@@ -52,7 +56,7 @@ export class ChannelMembers {
     // ignore an incomplete count for a channel that is too large to list, if it is lower: a new owner still waits for other nodes
     const isIncomplete = m.version.endsWith('?');
     if (!members && isIncomplete && m.count < this.#counts.count) return null;
-    const present = isList ? m.members : [...m.joined, ...m.updated];
+    const present = (isList ? m.members : [...m.joined, ...m.updated])?.map(withStates);
     const joined: PresentMember[] = [];
     const updated: PresentMember[] = [];
     const left: PresentMember[] = [];
@@ -77,11 +81,16 @@ export class ChannelMembers {
       count = members.size;
     } else if (isList) {
       // no events for the first list, nor for one that is too long to send
-      this.#members = present && new Map(present.map((member) => [member.user, member]));
+      this.#members = present ? new Map(present.map((member) => [member.user, member])) : null;
     }
     this.#counts = { count, anonymous: m.anonymous };
     return { joined, updated, left };
   }
+}
+
+/** A node of 1.0.0 sends no `states`, and a client may reach one during an upgrade. */
+export function withStates(member: PresentMember): PresentMember {
+  return { ...member, states: member.states ?? [member.state ?? {}] };
 }
 
 /**

@@ -6,6 +6,7 @@ import { isUint } from '../bytes.js';
 import type { PresenceRequest } from '../messages.js';
 
 const VERSION_CHARS_MAX = 64;
+export const TAB_CHARS_MAX = 36;
 
 /**
  * `value`: `true`, or an object with the fields of a `PresenceRequest`.
@@ -17,15 +18,19 @@ export function readPresenceRequest(value: unknown): PresenceRequest | undefined
   if (typeof value !== 'object' || Array.isArray(value)) {
     throw new HalodError('bad-request', 'presence must be true or an object with state');
   }
-  const { state, known, ageMs } = value as { state?: unknown; known?: unknown; ageMs?: unknown };
+  const { state, known, ageMs, tab } = value as Record<string, unknown>;
   if (known !== undefined && (typeof known !== 'string' || known.length > VERSION_CHARS_MAX)) {
     throw new HalodError('bad-request', 'known must be a string with the version of a list of members');
+  }
+  if (tab !== undefined && (typeof tab !== 'string' || tab === '' || tab.length > TAB_CHARS_MAX)) {
+    throw new HalodError('bad-request', `tab must be a string of 1 to ${TAB_CHARS_MAX} characters`);
   }
   if (ageMs !== undefined && !isUint(ageMs)) throw new HalodError('bad-request', 'ageMs must be a whole number');
   return {
     ...(state === undefined ? {} : { state }),
     ...(ageMs === undefined ? {} : { ageMs }),
     ...(known === undefined ? {} : { known }),
+    ...(tab === undefined ? {} : { tab }),
   };
 }
 

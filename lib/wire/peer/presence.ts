@@ -5,6 +5,7 @@
  */
 
 import { LIMITS } from '../../base/limits.js';
+import { TAB_CHARS_MAX } from '../client/presence-request.js';
 import { isData } from '../json.js';
 import { bool, fail, text, uint } from './fields.js';
 import {
@@ -15,12 +16,29 @@ import {
   type MessageOf,
   nullable,
   optional,
+  type PackedField,
   record,
   textUpTo,
   type ValueOf,
 } from './layouts.js';
 
 export const PRESENCE_FROM = 100;
+
+/** One client of a user, with its own `state` and `stateAt`. It keeps its `id` across connections, so two nodes may report it. */
+export type PresentTab = ValueOf<typeof presentTab>;
+const presentTab = record({ id: textUpTo(TAB_CHARS_MAX), state: jsonUpTo(LIMITS.userStateBytesMax), stateAt: uint });
+
+/** Most users only read, so they share this list. */
+export const NO_TABS: readonly PresentTab[] = [];
+const tabList = listOf(presentTab, LIMITS.presenceStatesMax);
+const tabs: PackedField<readonly PresentTab[]> = {
+  read(value, earlier) {
+    // a node of 1.0.0 sends only the user's latest state
+    const read = tabList.read(value === undefined ? [['', earlier?.['state'], earlier?.['stateAt']]] : value);
+    return read.length > 0 ? read : NO_TABS;
+  },
+  write: tabList.write,
+};
 
 /** A user who reads a channel, over one or more connections. */
 export type PresentUser = ValueOf<typeof presentUser>;
@@ -32,6 +50,8 @@ const presentUser = record({
   state: jsonUpTo(LIMITS.userStateBytesMax),
   /** When `state` was set, in milliseconds since 1970. If several clients of a user set a state, the latest counts. */
   stateAt: uint,
+  /** The user's clients that use presence in this channel. */
+  tabs,
   /** None of the user's connections uses presence in this channel, so only the app sees the user. */
   onlyReads: flag,
 });

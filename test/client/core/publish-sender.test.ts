@@ -480,7 +480,7 @@ test('unanswered queries are sent again on the next connection', (t) => {
     ref: presence!.ref,
     users: ['bob'],
     count: 1,
-    members: [{ user: 'bob' }],
+    members: [{ user: 'bob', states: [] }],
     anonymous: 0,
   });
   t.like(answers, [{ messages: [] }, { users: ['bob'] }]);

@@ -7,7 +7,7 @@ import { encodePresence } from '../../../lib/wire/peer/presence.js';
 
 test('large messages of any kind go into several frames, in order, and small ones into one', (t) => {
   const outbox = new PeerOutbox('peer' as NodeId);
-  const users = [{ user: 'ann', info: `"${'x'.repeat(4_000)}"`, state: '', stateAt: 0 }];
+  const users = [{ user: 'ann', info: `"${'x'.repeat(4_000)}"`, state: '', stateAt: 0, tabs: [] }];
   const reports = Array.from({ length: 1_000 }, (_, version) =>
     encodePresence({ type: 'readers', channel: 'room', version, users, anonymous: 0 }),
   );

@@ -306,7 +306,7 @@ test('data with field names that every JavaScript object has can be written as M
     channel: 'a',
     version: '1',
     complete: true,
-    members: [{ user: 'u', state: data }],
+    members: [{ user: 'u', state: data, states: [data] }],
     count: 1,
     anonymous: 0,
   });

@@ -3,7 +3,13 @@ import { Packr } from 'msgpackr';
 import { decodePresence, encodePresence, type PresenceMessage } from '../../../lib/wire/peer/presence.js';
 
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
-const alice = { user: 'alice', info: '{"name":"A"}', state: '1', stateAt: 5 };
+const alice = {
+  user: 'alice',
+  info: '{"name":"A"}',
+  state: '1',
+  stateAt: 5,
+  tabs: [{ id: 't', state: '1', stateAt: 5 }],
+};
 
 /** One message of each type with its bytes. A change of the wire format fails here. */
 const GOLDEN: readonly [PresenceMessage, string][] = [
@@ -17,11 +23,11 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
   ],
   [
     { type: 'readers', channel: 'c', version: 3, users: [alice], anonymous: 2 },
-    '9567a163039194a5616c696365ac7b226e616d65223a2241227da1310502',
+    '9567a163039195a5616c696365ac7b226e616d65223a2241227da131059193a174a1310502',
   ],
   [
     { type: 'readers-changed', channel: 'c', after: 3, version: 4, users: [alice], left: ['bob'], anonymous: 2 },
-    '9768a16303049194a5616c696365ac7b226e616d65223a2241227da1310591a3626f6202',
+    '9768a16303049195a5616c696365ac7b226e616d65223a2241227da131059193a174a1310591a3626f6202',
   ],
   [
     { type: 'roster', channel: 'c', version: 'v.1', settled: true, users: null, count: 9, anonymous: 2 },
@@ -38,19 +44,19 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
       count: 9,
       anonymous: 2,
     },
-    '986aa163a3762e31a3762e329194a5616c696365ac7b226e616d65223a2241227da1310591a3626f620902',
+    '986aa163a3762e31a3762e329195a5616c696365ac7b226e616d65223a2241227da131059193a174a1310591a3626f620902',
   ],
   [
     {
       type: 'readers',
       channel: 'c',
       version: 3,
-      users: [{ user: 'b', info: '', state: '', stateAt: 0, onlyReads: true }],
+      users: [{ user: 'b', info: '', state: '', stateAt: 0, tabs: [], onlyReads: true }],
       anonymous: 2,
       hasMore: false,
       onlyReading: 1,
     },
-    '9767a163039195a162a0a000c302c201',
+    '9767a163039196a162a0a00090c302c201',
   ],
   [
     {
@@ -92,7 +98,7 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
   [{ type: 'readers-ask', req: 7, channel: 'c' }, '936b07a163'],
   [
     { type: 'readers-answer', req: 7, users: [alice], others: ['bob'], unnamed: 1, anonymous: 2 },
-    '966c079194a5616c696365ac7b226e616d65223a2241227da1310591a3626f620102',
+    '966c079195a5616c696365ac7b226e616d65223a2241227da131059193a174a1310591a3626f620102',
   ],
 ];
 
@@ -103,6 +109,11 @@ for (const [message, bytes] of GOLDEN) {
     t.deepEqual(decodePresence(packr.unpack(packed)), message);
   });
 }
+
+test('a user whom a node of 1.0.0 reports has one tab, with the latest state', (t) => {
+  const message = decodePresence([103, 'c', 3, [['alice', '', '1', 5]], 0]);
+  t.like(message, { users: [{ state: '1', tabs: [{ id: '', state: '1', stateAt: 5 }] }] });
+});
 
 test('a malformed presence message is refused, never half read', (t) => {
   // the first number is the type, which is the second byte of each golden message above
@@ -117,6 +128,8 @@ test('a malformed presence message is refused, never half read', (t) => {
     [103, 'c', 1, [['', '', '', 0]], 0],
     [103, 'c', 1, [['alice', 'no JSON', '', 0]], 0],
     [103, 'c', 1, [['alice', '', `"${'x'.repeat(2_000)}"`, 0]], 0],
+    [103, 'c', 1, [['alice', '', '', 0, [['t', 'no JSON', 0]]]], 0],
+    [103, 'c', 1, [['alice', '', '', 0, Array.from({ length: 17 }, (_, i) => [`t${i}`, '', 0])]], 0],
     [103, 'c', -1, [], 0],
     [104, 'c', 1, 2, [], [''], 0],
     [106, 'c', 'a', 'b', null, [], 0, 0],

@@ -3,8 +3,8 @@ import { LIMITS } from '../../../base/limits.js';
 import type { PresentUser } from '../../../wire/peer/presence.js';
 import { COST } from '../../runtime/slices.js';
 import type { EndedReader } from './ended-readers.js';
-import { toPresentMember } from './member-list.js';
-import { type ReaderStates, takesPrecedence } from './reader-states.js';
+import type { ReaderStates } from './reader-states.js';
+import { mergeUsers, toPresentMember } from './tabs.js';
 import type { ClientReader, NodeReaders, PresenceResult, Viewer } from './types.js';
 
 const NO_LIMITS = { listed: Number.POSITIVE_INFINITY, named: Number.POSITIVE_INFINITY };
@@ -50,7 +50,7 @@ export function* describeReaders(
   return { users, others, unnamed: byUser.size - users.length - others.length, anonymous };
 }
 
-/** A user on several nodes counts once, with the state that was set last. */
+/** A user on several nodes counts once. */
 export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number, PresenceResult> {
   /** null if only the name is known. */
   const byName = new Map<string, PresentUser | null>();
@@ -59,7 +59,7 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
   for (const node of nodes) {
     for (const member of node.users) {
       const known = byName.get(member.user);
-      if (!known || takesPrecedence(member, known)) byName.set(member.user, member);
+      byName.set(member.user, known ? mergeUsers(known, member) : member);
       yield COST.check;
     }
     for (const user of node.others) {
@@ -71,7 +71,7 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
   }
   const members = (yield* firstInOrder(byName.keys(), LIMITS.presenceListedMax)).map((user) => {
     const member = byName.get(user);
-    return member ? toPresentMember(member) : { user };
+    return member ? toPresentMember(member) : { user, states: [] };
   });
   return { members, count: byName.size + unnamed, anonymous };
 }

@@ -6,7 +6,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { PresenceMessage, PresentUser } from '../../../wire/peer/presence.js';
+import { NO_TABS, type PresenceMessage, type PresentUser } from '../../../wire/peer/presence.js';
 import { AnonymousReaders } from './anonymous-readers.js';
 import { isVisibleClient } from './count-readers.js';
 import type { EndedReader } from './ended-readers.js';
@@ -122,7 +122,8 @@ export class LocalReaders {
     const localUser = this.#users.get(user);
     if (reader.usesPresence && localUser?.readers.includes(reader)) {
       // the connection may have been too short for a report
-      if (localUser.member.onlyReads) localUser.member = this.#states.describe(user, localUser.readers);
+      const isLast = !localUser.readers.some((other) => other !== reader && other.usesPresence);
+      if (isLast) localUser.member = this.#states.describe(user, localUser.readers);
       this.#shownUntil.delete(user);
       this.#shownUntil.set(user, goneAt);
     }
@@ -155,7 +156,7 @@ export class LocalReaders {
     return readers.length === 0;
   }
 
-  onStateChange({ session: { user } }: ClientReader): void {
+  onStateChange(user: string): void {
     if (this.#users.has(user)) this.#changed.add(user);
   }
 
@@ -250,7 +251,8 @@ export class LocalReaders {
 
   /** A user who may come back keeps the last state. That includes a user whose remaining connections only read. */
   #describe(user: string, { readers, member }: LocalUser): PresentUser {
-    const current = readers.length > 0 ? this.#states.describe(user, readers) : { ...member, onlyReads: true };
+    const current =
+      readers.length > 0 ? this.#states.describe(user, readers) : { ...member, tabs: NO_TABS, onlyReads: true };
     return current.onlyReads && this.#shownUntil.has(user) ? member : current;
   }
 

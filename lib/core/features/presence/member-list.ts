@@ -6,6 +6,7 @@
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
 import type { PresenceMessage, PresentUser } from '../../../wire/peer/presence.js';
 import { Audience, type FanOut } from '../../delivery/audience.js';
+import { looksSame, toPresentMember } from './tabs.js';
 import { NO_VERSION, type PresenceResult, type Viewer } from './types.js';
 
 export type RosterMessage = Extract<PresenceMessage, { type: 'roster' }>;
@@ -22,7 +23,7 @@ export interface RosterReader {
 /** The message with the whole list is cached only if it has more users than this. A short one is quickly created again. */
 const UNCACHED_MEMBERS_MAX = 16;
 
-/** About the size of a member in a message, without `info` and `state`. */
+/** About the size of a member in a message, without `info` and states. */
 const MEMBER_BYTES = 40;
 
 /** The last character in the version of an incomplete list. */
@@ -159,7 +160,7 @@ export class MemberList {
     for (const member of current === null ? [] : users) {
       const old = current!.get(member.user);
       if (old === undefined) joined.push(toPresentMember(member));
-      else if (old.state !== member.state || old.info !== member.info) updated.push(toPresentMember(member));
+      else if (!looksSame(old, member)) updated.push(toPresentMember(member));
       current!.set(member.user, member);
     }
     const gone: string[] = [];
@@ -230,14 +231,9 @@ function isIncomplete(listVersion: string): boolean {
 
 function bytesOf(users: Iterable<PresentUser>): number {
   let bytes = 0;
-  for (const { info, state } of users) bytes += MEMBER_BYTES + info.length + state.length;
+  for (const { info, state, tabs } of users) {
+    bytes += MEMBER_BYTES + info.length + state.length;
+    for (const tab of tabs) bytes += tab.state.length;
+  }
   return bytes;
-}
-
-export function toPresentMember({ user, info, state }: PresentUser): PresentMember {
-  return {
-    user,
-    ...(info === '' ? {} : { info: JSON.parse(info) as unknown }),
-    ...(state === '' ? {} : { state: JSON.parse(state) as unknown }),
-  };
 }

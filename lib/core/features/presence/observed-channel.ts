@@ -4,12 +4,12 @@ import type { Slot } from '../../../wire/ids.js';
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
 import { OCCUPANCY } from '../../../wire/peer/presence.js';
 import type { RosterReader } from './member-list.js';
-import type { PresenceEvent } from './types.js';
+import type { EventMember, PresenceEvent } from './types.js';
 
 export interface ChannelListener {
   beforeChange(channel: ObservedChannel): void;
   /** A user has joined or left; with `OCCUPANCY`, the first or last reader has. If `isInFirstList`, the join may be long past. */
-  onChange(channel: ObservedChannel, member: PresentMember, isInFirstList: boolean): void;
+  onChange(channel: ObservedChannel, member: EventMember, isInFirstList: boolean): void;
 }
 
 export class ObservedChannel implements RosterReader {
@@ -22,7 +22,7 @@ export class ObservedChannel implements RosterReader {
   /** Since when the channel has had no readers and nothing that the app has yet to learn; null while it may be needed. */
   unneededSince: number | null = null;
   readonly #listener: ChannelListener;
-  readonly #members = new Map<string, PresentMember>();
+  readonly #members = new Map<string, EventMember>();
   #isOccupied = false;
   /** The channel has too many users to list, so `#members` stays as it was. */
   isUnlisted = false;
@@ -64,7 +64,7 @@ export class ObservedChannel implements RosterReader {
   }
 
   /** The event that gives the subject's current state; null if such subjects have no events. */
-  eventAbout(lastSeen: PresentMember): PresenceEvent | null {
+  eventAbout(lastSeen: EventMember): PresenceEvent | null {
     const { channel } = this;
     if (lastSeen.user === OCCUPANCY) {
       // for `@user`, `connect` and `disconnect` replace `occupied` and `vacated`
@@ -96,7 +96,7 @@ export class ObservedChannel implements RosterReader {
     const wasOccupied = this.#isOccupied;
     this.#isOccupied = readerCount > 0;
     if (this.#isOccupied && !wasOccupied) this.#notify({ user: OCCUPANCY });
-    for (const member of present) {
+    for (const { states: _, ...member } of present) {
       const isNew = !this.#members.has(member.user);
       this.#members.set(member.user, member);
       if (isNew) this.#notify(member);
@@ -109,7 +109,7 @@ export class ObservedChannel implements RosterReader {
     if (!this.#isOccupied && wasOccupied) this.#notify({ user: OCCUPANCY });
   }
 
-  #notify(member: PresentMember): void {
+  #notify(member: EventMember): void {
     const isInFirstList = this.#bestListSoFar === 'none';
     if (!(isInFirstList && this.#beginsSilently)) this.#listener.onChange(this, member, isInFirstList);
   }

@@ -11,7 +11,6 @@
  */
 
 import type { NodeId, Slot } from '../../../wire/ids.js';
-import type { PresentMember } from '../../../wire/messages.js';
 import { OCCUPANCY, type PresenceMessage } from '../../../wire/peer/presence.js';
 import { assert } from '../../runtime/errors.js';
 import { COST } from '../../runtime/slices.js';
@@ -26,7 +25,7 @@ import type { RosterViews } from './roster-views.js';
 import type { Rosters } from './rosters.js';
 import { SlotAnnouncements } from './slot-announcements.js';
 import { PRESENCE_TIMES } from './times.js';
-import { NO_VERSION, type Snapshot } from './types.js';
+import { type EventMember, NO_VERSION, type Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 
@@ -42,7 +41,7 @@ export class PresenceObserver {
   readonly #queues: EventQueue[] = [];
   readonly #channelsBySlot = new Map<Slot, Map<string, ObservedChannel>>();
   /** The unconfirmed subjects that wait for a repair, by channel and subject, each with the member as it was last seen. */
-  readonly #toCorrect = new Map<ObservedChannel, Map<string, PresentMember>>();
+  readonly #toCorrect = new Map<ObservedChannel, Map<string, EventMember>>();
   /** Channels about which the next owners need a new `follow`. */
   readonly #changedChannels = new Set<ObservedChannel>();
   readonly #slotAnnouncements: SlotAnnouncements;
@@ -385,7 +384,7 @@ export class PresenceObserver {
   };
 
   /** Queues the event that gives the app the present state of this subject. */
-  #emit(observed: ObservedChannel, member: PresentMember): void {
+  #emit(observed: ObservedChannel, member: EventMember): void {
     const { channel, slot } = observed;
     const toCorrect = this.#toCorrect.get(observed);
     const isCorrection = toCorrect?.delete(member.user) ?? false;
@@ -397,8 +396,8 @@ export class PresenceObserver {
     for (const queue of this.#queues) queue.add(subjectEvent, isCorrection);
   }
 
-  #correctLater(observed: ObservedChannel, member: PresentMember): void {
-    const toCorrect = this.#toCorrect.get(observed) ?? new Map<string, PresentMember>();
+  #correctLater(observed: ObservedChannel, member: EventMember): void {
+    const toCorrect = this.#toCorrect.get(observed) ?? new Map<string, EventMember>();
     this.#toCorrect.set(observed, toCorrect);
     if (!toCorrect.has(member.user)) toCorrect.set(member.user, member);
   }
@@ -468,7 +467,7 @@ export class PresenceObserver {
 }
 
 /** `occupied` comes before the joins, and `vacated` after the leaves. */
-function inOrderOfEvents(observed: ObservedChannel, toCorrect: ReadonlyMap<string, PresentMember>): PresentMember[] {
+function inOrderOfEvents(observed: ObservedChannel, toCorrect: ReadonlyMap<string, EventMember>): EventMember[] {
   const users = [...toCorrect.values()].filter(({ user }) => user !== OCCUPANCY);
   if (!toCorrect.has(OCCUPANCY)) return users;
   return observed.isEmpty ? [...users, { user: OCCUPANCY }] : [{ user: OCCUPANCY }, ...users];

@@ -29,7 +29,18 @@ import { Reports } from './reports.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { ClientReader, ConnectionEnd, PresenceEvent, PresenceResult, Snapshot, Viewer } from './types.js';
+import type {
+  ClientReader,
+  ConnectionEnd,
+  PresenceEvent,
+  PresenceResult,
+  Snapshot,
+  TabRequest,
+  Viewer,
+} from './types.js';
+
+/** The id that this node gives a tab begins with this many characters of the node's id. */
+const TAB_PREFIX_CHARS = 8;
 
 export class ChannelPresence {
   readonly #parts: PresenceParts;
@@ -55,7 +66,7 @@ export class ChannelPresence {
     };
     const handleOwnMessages = (): void => this.#handleOwnMessages();
     const backlog = new PresenceBacklog(slices, handleOwnMessages);
-    const states = new ReaderStates(() => ports.wallNow());
+    const states = new ReaderStates(() => ports.wallNow(), self.slice(0, TAB_PREFIX_CHARS));
     this.#parts = { ...coreParts, backlog, states, send, handleOwnMessages };
     this.#reports = new Reports(this.#parts);
     this.#rosters = new Rosters(this.#parts);
@@ -68,6 +79,12 @@ export class ChannelPresence {
     timers.every(PRESENCE_TIMES.renewMs, () => renew(COST_PER_SHARE));
     const hasChanges = (): boolean => this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
     timers.every(PRESENCE_TIMES.batchMs, (now) => this.#sendBatch(now), hasChanges);
+    const expireTabs = slices.job(() => this.#expireTabs(slices.now));
+    timers.every(
+      PRESENCE_TIMES.batchMs,
+      () => expireTabs(COST_PER_SHARE),
+      () => states.hasPaused,
+    );
     timers.stalls.watch(PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs, () => {
       this.#hasStalledSinceBatch = true;
     });
@@ -137,13 +154,18 @@ export class ChannelPresence {
         this.#betweenPolls.add(reader.channel, states.describe(user, [reader]), now);
       this.#reports.onDisconnect(reader, end, now);
     }
-    states.delete(reader);
+    states.onDisconnect(reader, end, now);
+  }
+
+  /** The client has subscribed with `presence`. Call it before `setState`. */
+  setTab(reader: ClientReader, request: TabRequest): void {
+    this.#parts.states.setTab(reader, request);
   }
 
   /** Sets the client's state in the channel, as JSON. `ageMs`: how long ago the client set it. */
   setState(reader: ClientReader, state: string, ageMs = 0): void {
     this.#parts.states.set(reader, state, ageMs);
-    this.#reports.onStateChange(reader);
+    this.#reports.onStateChange(reader.channel, reader.session.user);
   }
 
   /** From now on the client gets the members of the channel. `knownVersion`: the version of the list that it has, or `NO_VERSION`. */
@@ -296,6 +318,13 @@ export class ChannelPresence {
     if (this.#isSendingDue) return;
     this.#isSendingDue = true;
     this.#parts.backlog.add(this.#sendDue(now));
+  }
+
+  *#expireTabs(now: number): Generator<number, void> {
+    for (const { channel, user } of this.#parts.states.takeExpired(now)) {
+      this.#reports.onStateChange(channel, user);
+      yield COST.item;
+    }
   }
 
   /** Sends the changes of rosters, and repeats the requests for rosters that were unanswered at `dueAt`. */

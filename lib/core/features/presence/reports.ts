@@ -66,9 +66,9 @@ export class Reports {
     this.#changed.add(local);
   }
 
-  onStateChange(reader: ClientReader): void {
-    const local = this.#tracked.get(reader.channel);
-    local?.onStateChange(reader);
+  onStateChange(channel: string, user: string): void {
+    const local = this.#tracked.get(channel);
+    local?.onStateChange(user);
     if (local !== undefined) this.#changed.add(local);
   }
 

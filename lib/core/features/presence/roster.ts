@@ -13,8 +13,8 @@ import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
-import { takesPrecedence } from './reader-states.js';
 import { fitsInList, NO_CHANGES, RosterForClients, type UserChanges } from './roster-for-clients.js';
+import { looksSame, mergeUsers } from './tabs.js';
 import { PRESENCE_TIMES } from './times.js';
 import { NO_REPORT, type Viewer } from './types.js';
 
@@ -332,16 +332,11 @@ export class Roster {
       const rosterUser = this.#users.get(user);
       if (rosterUser === undefined || this.#lost.has(user)) continue;
       const { shown } = rosterUser;
-      const member = latestOf(rosterUser.reports);
+      const member = mergeReports(rosterUser.reports);
       if (member === null) {
         this.#users.delete(user);
         if (shown !== null) left.push(user);
-      } else if (
-        shown === null ||
-        member.state !== shown.state ||
-        member.info !== shown.info ||
-        member.onlyReads !== shown.onlyReads
-      ) {
+      } else if (shown === null || !looksSame(member, shown) || member.onlyReads !== shown.onlyReads) {
         if (shown === null) this.#shownUsers++;
         rosterUser.shown = member;
         users.push(member);
@@ -432,8 +427,8 @@ function withoutNode(reports: readonly UserReport[], node: NodeId): UserReport[]
   return reports.filter((report) => report.node !== node);
 }
 
-function latestOf(reports: readonly UserReport[]): PresentUser | null {
-  let latest: PresentUser | null = null;
-  for (const { member } of reports) if (latest === null || takesPrecedence(member, latest)) latest = member;
-  return latest;
+function mergeReports(reports: readonly UserReport[]): PresentUser | null {
+  let merged: PresentUser | null = null;
+  for (const { member } of reports) merged = merged === null ? member : mergeUsers(merged, member);
+  return merged;
 }

@@ -1,5 +1,5 @@
 /** Results and events of presence. */
-import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
+import type { PresenceRequest, PresentMember, ServerMessage } from '../../../wire/messages.js';
 import type { PresentUser } from '../../../wire/peer/presence.js';
 import type { Grants } from '../../delivery/grants.js';
 
@@ -32,6 +32,9 @@ export interface ClientReader {
   };
 }
 
+/** A long-poll adds `isPoll` to its client's request. */
+export type TabRequest = PresenceRequest & { readonly isPoll?: boolean };
+
 /** Why a connection has ended. `moved`: this node has sent the client to another. `answered`: its next long-poll will follow. */
 export type ConnectionEnd = 'closed' | 'moved' | 'answered';
 
@@ -61,8 +64,11 @@ export interface UserEvent {
   readonly info?: unknown;
 }
 
+/** A member as events for the app name it. It has no `states`, because no event reports that a tab has opened or closed. */
+export type EventMember = Omit<PresentMember, 'states'>;
+
 /** The value of the events `join` and `leave`. */
-export interface MemberEvent extends PresentMember {
+export interface MemberEvent extends Omit<PresentMember, 'states'> {
   /** Whether the user has started or stopped reading the channel. */
   readonly type: 'join' | 'leave';
   /** The name of the channel. */

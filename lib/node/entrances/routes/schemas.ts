@@ -118,6 +118,7 @@ export const MEMBER = object({
   user: TEXT,
   'info?': described(ANYTHING, 'What your server says about the user'),
   'state?': described(ANYTHING, "What the user's client has set"),
+  states: described(list(ANYTHING), "One state for each of the user's connections that use presence"),
 });
 export const NODE_ADDRESS = object({ id: TEXT, url: TEXT });
 export const NODE = object({

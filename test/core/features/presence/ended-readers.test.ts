@@ -7,7 +7,7 @@ test('ended readers are capped, and taking or expiring them frees capacity', (t)
   const ofOneUser = (ENDED_READERS_MAX * 3) / 4 / 2;
   const leaveAll = (now: number) => {
     for (let i = 0; i < ENDED_READERS_MAX; i++)
-      ended.add(`room${i}`, { user: 'ann', info: '', state: '', stateAt: 0 }, now);
+      ended.add(`room${i}`, { user: 'ann', info: '', state: '', stateAt: 0, tabs: [] }, now);
     t.is(ended.size, ofOneUser);
   };
   leaveAll(0);

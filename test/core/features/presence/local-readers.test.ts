@@ -5,7 +5,7 @@ import type { ClientReader } from '../../../../lib/core/features/presence/types.
 
 test('a request that has crossed a change gets no complete report, unless it comes again', (t) => {
   let lastVersion = 0;
-  const local = new LocalReaders('room', [], new ReaderStates(() => 0), () => ++lastVersion);
+  const local = new LocalReaders('room', [], new ReaderStates(() => 0, 'node'), () => ++lastVersion);
   const sent: string[] = [];
   const send = (_: unknown, { type }: { type: string }) => void sent.push(type);
   local.syncOwner(0, send);

@@ -37,7 +37,7 @@ function ownManySlots() {
   timers.run();
   const queue = observer.addReceiver(() => {});
   const list = (slot: number, ...users: string[]): void => {
-    const members = users.map((user) => ({ user }));
+    const members = users.map((user) => ({ user, states: [] }));
     const counts = { count: users.length, anonymous: 0 };
     const channel = String(slot);
     readers.get(channel)!.session.send({ type: 'members', channel, version: '', complete: true, members, ...counts });

@@ -63,7 +63,7 @@ test('a reader with an incomplete list gets the complete one, and no change with
   view.add({ channel: 'room', session: { send } }, 'earlier.9');
   const roster = { type: 'roster', channel: 'room', anonymous: 0 } as const;
   view.onRoster({ ...roster, version: 'x.1', settled: false, users: [], count: 0 });
-  const ann = { user: 'ann', info: '', state: '', stateAt: 0 };
+  const ann = { user: 'ann', info: '', state: '', stateAt: 0, tabs: [] };
   view.onRoster({ ...roster, version: 'x.2', settled: true, users: [ann], count: 1 });
   t.deepEqual(got, ['members x.1?', 'members x.2']);
 });

@@ -44,7 +44,7 @@ function createRoom() {
     const local = new LocalReaders(
       'room',
       readers.filter(({ state }) => state === 'live'),
-      new ReaderStates(() => 0),
+      new ReaderStates(() => 0, 'node'),
       nextVersion,
     );
     local.syncOwner(0, toOwner);

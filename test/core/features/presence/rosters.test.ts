@@ -45,7 +45,7 @@ test('a slot that is lost and comes back has new rosters at once, however many i
     channels: { serves: () => serves },
   };
   const rosters = new Rosters(parts as unknown as PresenceParts);
-  const users = [{ user: 'alice', info: '', state: '', stateAt: 0 }];
+  const users = [{ user: 'alice', info: '', state: '', stateAt: 0, tabs: [] }];
   for (let i = 0; i < 5_000; i++) {
     rosters.presenceOf(`room${i}`, 'alice', 0);
     rosters.onReport(self, { type: 'readers', channel: `room${i}`, version: 1, users, anonymous: 0 }, 0);

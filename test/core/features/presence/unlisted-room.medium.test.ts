@@ -91,9 +91,9 @@ const CHANGE = { type: 'members-changed', channel: 'room', joined: [], updated: 
 test('a client that moves meanwhile keeps its counts until the list is complete', (t) => {
   const members = new ChannelMembers(undefined, 0);
   members.onMessage({ ...LIST, version: 'a.1', members: null, count: SIZE });
-  members.onMessage({ ...LIST, version: 'b.1?', complete: false, members: [{ user: 'ann' }], count: 1 });
-  members.onMessage({ ...CHANGE, version: 'b.2?', joined: [{ user: 'bob' }], count: 2 });
+  members.onMessage({ ...LIST, version: 'b.1?', complete: false, members: [{ user: 'ann', states: [] }], count: 1 });
+  members.onMessage({ ...CHANGE, version: 'b.2?', joined: [{ user: 'bob', states: [] }], count: 2 });
   t.like(members.presence, { users: [], count: SIZE });
-  members.onMessage({ ...LIST, version: 'b.3', members: [{ user: 'bob' }], count: 1 });
+  members.onMessage({ ...LIST, version: 'b.3', members: [{ user: 'bob', states: [] }], count: 1 });
   t.like(members.presence, { users: ['bob'], count: 1 });
 });

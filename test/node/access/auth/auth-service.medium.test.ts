@@ -56,7 +56,7 @@ test('the app gets the cookies of a client, names the user and decides about eac
   t.is((await socket.waitFor('connected')).user, 'alice');
   t.like(await socket.waitFor('error'), { channel: 'closed', error: { code: 'forbidden' } });
   await until(() => socket.received.some((m) => m.type === 'subscribed' && m.channel === 'open'));
-  t.deepEqual((await node.presence('open')).members, [{ user: 'alice', info: { name: 'Alice' } }]);
+  t.deepEqual((await node.presence('open')).members, [{ user: 'alice', info: { name: 'Alice' }, states: [] }]);
   t.like(asked[0], { action: 'connect', headers: { cookie: 'sid=1' } });
   t.like(asked[1], {
     action: 'subscribe',

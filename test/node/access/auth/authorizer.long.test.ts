@@ -255,7 +255,7 @@ test('presence includes the info that the app gives for a user', async (t) => {
   const site = await start(t);
   const room = watch(visit(t, site, 'alice', 'sse').subscribe('room'));
   await until(room.isActive, 'the subscription');
-  t.deepEqual((await site.node.presence('room')).members, [{ user: 'alice', info: { name: 'alice' } }]);
+  t.deepEqual((await site.node.presence('room')).members, [{ user: 'alice', info: { name: 'alice' }, states: [] }]);
 });
 
 test('a page of another site cannot use the cookies of a visitor', async (t) => {

@@ -233,7 +233,10 @@ test('presence names the users who read a channel, once each', async (t) => {
   t.deepEqual((await call(node, '/v1/presence/room')).body, {
     users: ['alice', 'bob'],
     count: 2,
-    members: [{ user: 'alice' }, { user: 'bob' }],
+    members: [
+      { user: 'alice', states: [] },
+      { user: 'bob', states: [] },
+    ],
     anonymous: 1,
   });
 });

@@ -16,7 +16,7 @@ test('a user who only reads is hidden from clients, but not from the app or a ca
   const node = await startNode(t, { apiKey });
   await enter(t, node, 'reader', false);
   const alice = await enter(t, node, 'alice');
-  t.deepEqual((await alice.waitFor('members')).members, [{ user: 'alice' }]);
+  t.deepEqual((await alice.waitFor('members')).members, [{ user: 'alice', states: [{}] }]);
   alice.send({ type: 'presence', ref: 1, channel: 'room' });
   t.like(await alice.waitFor('presence'), { users: ['alice'], count: 1 });
   for (const path of ['/v1/presence/room', '/v1/presence/room?user=bob', '/v1/presence?channel=room'])
@@ -25,6 +25,19 @@ test('a user who only reads is hidden from clients, but not from the app or a ca
   t.deepEqual((await call(node, '/v1/presence/room', { headers })).body.users, ['alice', 'reader']);
   t.like((await call(node, '/v1/poll?channel=room&presence=1', { headers })).body.presence[0], { count: 2 });
   t.deepEqual((await node.presence('room')).users, ['alice', 'reader']);
+});
+
+test('the app and HTTP callers get a state for each connection that uses presence', async (t) => {
+  const node = await startNode(t);
+  await enter(t, node, 'alice', false);
+  await enter(t, node, 'alice');
+  const typing = await enter(t, node, 'alice');
+  typing.send({ type: 'state', channel: 'room', state: { typing: true } });
+  typing.send({ type: 'presence', ref: 1, channel: 'room' });
+  const members = [{ user: 'alice', state: { typing: true }, states: [{}, { typing: true }] }];
+  t.deepEqual((await typing.waitFor('presence')).members, members);
+  t.deepEqual((await node.presence('room')).members, members);
+  t.deepEqual((await call(node, '/v1/presence/room')).body.members, members);
 });
 
 test('a stream with ?presence=1 begins with the present users, followed by changes', async (t) => {
@@ -65,7 +78,13 @@ test('a poll returns the present users, and the next poll waits until they chang
 
 test('an invalid `presence` parameter is refused', async (t) => {
   const node = await startNode(t);
-  for (const presence of ['yes', '[1]', '{"room":7}', '{"room":{"known":7}}']) {
+  for (const presence of [
+    'yes',
+    '[1]',
+    '{"room":7}',
+    '{"room":{"known":7}}',
+    ...['', 7, 'x'.repeat(37)].map((tab) => JSON.stringify({ room: { tab } })),
+  ]) {
     const { status, body } = await call(node, `/v1/poll?channel=room&wait=0&presence=${encodeURIComponent(presence)}`);
     t.is(status, 400, presence);
     t.is(body.error.code, 'bad-request');
