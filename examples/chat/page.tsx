@@ -23,13 +23,24 @@ function UserText({ value }: { value: unknown }) {
   return <bdi style={{ display: 'inline-block' }}>{typeof value === 'string' ? value : JSON.stringify(value)}</bdi>;
 }
 
-function Room({ room, user }: { room: string; user: string }) {
+/** True until the draft is empty, or has not changed for three seconds. */
+function useIsTyping(draft: string): boolean {
   const [isTyping, setTyping] = useState(false);
+  useEffect(() => {
+    setTyping(draft !== '');
+    const timer = setTimeout(() => setTyping(false), 3000);
+    return () => clearTimeout(timer);
+  }, [draft]);
+  return isTyping;
+}
+
+function Room({ room, user }: { room: string; user: string }) {
+  const [draft, setDraft] = useState('');
   const { messages, publish, loadOlder, error } = useChannel<unknown>(room, { last: 20 });
-  const { members } = usePresence(room, { typing: isTyping });
+  const { members } = usePresence(room, { typing: useIsTyping(draft) });
   if (error) return <p role="alert">You may not read this room.</p>;
   const send = (event: FormEvent<HTMLFormElement>) => {
-    setTyping(false);
+    setDraft('');
     void publish(takeText(event));
   };
   return (
@@ -37,7 +48,7 @@ function Room({ room, user }: { room: string; user: string }) {
       <ul>
         {members.map((member) => (
           <li key={member.user}>
-            <UserText value={member.user} /> {member.state?.typing ? 'is typing' : ''}
+            <UserText value={member.user} /> {member.states.some(({ typing }) => typing) ? 'is typing' : ''}
             {user === 'admin' && (
               <button type="button" onClick={() => post('/kick', { user: member.user, room })}>
                 kick {member.user}
@@ -57,7 +68,7 @@ function Room({ room, user }: { room: string; user: string }) {
         ))}
       </ol>
       <form onSubmit={send}>
-        <input name="text" placeholder="message" onChange={(event) => setTyping(event.target.value !== '')} />
+        <input name="text" placeholder="message" onChange={(event) => setDraft(event.target.value)} />
       </form>
     </>
   );

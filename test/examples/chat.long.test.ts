@@ -36,6 +36,8 @@ testWithChromium('a chat continues when one of its three instances is killed', a
   const bob = await login(browser, url, 'bob');
   await bob.getByPlaceholder('message').fill('h');
   await alice.getByText('bob is typing').waitFor();
+  // bob abandons the draft
+  await alice.getByText('bob is typing').waitFor({ state: 'detached' });
   for (let i = 1; i <= 25; i++) await say(alice, `message ${i}.`);
   await bob.getByText('message 25.').waitFor();
 
