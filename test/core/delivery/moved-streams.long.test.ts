@@ -121,7 +121,7 @@ for (const afterMs of [500, 2 * PRESENCE_TIMES.settleMs]) {
     const { session, sink } = cluster.connect(cluster.nodes[1]!, '', { relay: true, grants: APP_GRANTS });
     session.onMessage({ type: 'subscribe', channel: `@${user}`, presence: {} }, cluster.now);
     cluster.run(FEED_TIMES.queuePauseMs);
-    t.deepEqual(sink.ofType('members')[0]?.members, [{ user, states: [{}] }]);
+    t.deepEqual(sink.ofType('members')[0]?.members, [{ user, states: [] }]);
     t.deepEqual(
       sink.ofType('members-changed').flatMap(({ left }) => left),
       [],

@@ -140,8 +140,7 @@ export class ChannelPresence {
   /** The client has unsubscribed. */
   detach(reader: ClientReader): void {
     this.#views.unwatch(reader);
-    if (reader.session.isHidden) this.#parts.states.delete(reader);
-    else this.#reports.onUnsubscribe(reader);
+    if (!reader.session.isHidden) this.#reports.onUnsubscribe(reader);
   }
 
   /** The client's connection has ended, and another may replace it. */
@@ -149,11 +148,9 @@ export class ChannelPresence {
     const { states } = this.#parts;
     const { user, isHidden } = reader.session;
     this.#views.unwatch(reader);
-    if (!isHidden) {
-      if (end === 'answered' && user !== '')
-        this.#betweenPolls.add(reader.channel, states.describe(user, [reader]), now);
-      this.#reports.onDisconnect(reader, end, now);
-    }
+    if (isHidden) return;
+    if (end === 'answered' && user !== '') this.#betweenPolls.add(reader.channel, states.describe(user, [reader]), now);
+    this.#reports.onDisconnect(reader, end, now);
     states.onDisconnect(reader, end, now);
   }
 

@@ -9,7 +9,7 @@ interface ReaderState extends PresentTab {
   readonly isPoll: boolean;
 }
 
-/** A tab between two connections. */
+/** A tab whose connection has ended. The entry stays until `goneAt` even if the tab is back, for a query that began meanwhile. */
 interface PausedTab {
   readonly channel: string;
   readonly user: string;
@@ -20,7 +20,8 @@ interface PausedTab {
 const NO_STATE: ReaderState = { id: '', state: '', stateAt: 0, isPoll: false };
 
 export class ReaderStates {
-  readonly #states = new Map<ClientReader, ReaderState>();
+  /** A state outlasts its connection, because a query describes the readers that were there when it began. */
+  readonly #states = new WeakMap<ClientReader, ReaderState>();
   /** Earliest first. Invariant: `#pausedByUser` has the same tabs. */
   readonly #paused = new Set<PausedTab>();
   /** By `keyOf`, and then by the tab's id, earliest first. */
@@ -44,7 +45,6 @@ export class ReaderStates {
   setTab(reader: ClientReader, { tab, isPoll = false }: TabRequest): void {
     const id = tab ?? (isPoll ? '' : `${this.#idPrefix}.${(++this.#lastId).toString(36)}`);
     this.#states.set(reader, { ...NO_STATE, id, isPoll });
-    this.#endPause(reader.channel, reader.session.user, id);
   }
 
   /** `ageMs`: how long ago the client set the state, which it sends again after a reconnect. */
@@ -55,16 +55,11 @@ export class ReaderStates {
     this.#states.set(reader, { ...(this.#states.get(reader) ?? NO_STATE), state, stateAt });
   }
 
-  delete(reader: ClientReader): void {
-    if (this.#states.size > 0) this.#states.delete(reader);
-  }
-
   /** A tab stays listed for a while if its next connection is expected. That includes an aborted poll, because a new state aborts it. */
   onDisconnect(reader: ClientReader, end: ConnectionEnd, now: number): void {
     const tab = this.#states.get(reader);
     const { channel } = reader;
     const { user } = reader.session;
-    this.delete(reader);
     if (tab === undefined || user === '' || !reader.usesPresence || (end === 'closed' && !tab.isPoll)) return;
     this.#endPause(channel, user, tab.id);
     const paused = { channel, user, tab, goneAt: now + TIMEOUTS.goneMs };
@@ -74,7 +69,7 @@ export class ReaderStates {
     if (ofUser.size > LIMITS.presenceStatesMax) this.#endPause(channel, user, ofUser.keys().next().value!);
   }
 
-  /** Deletes and yields the paused tabs that have not come back in time. */
+  /** Deletes and yields the paused tabs whose time is over. */
   *takeExpired(now: number): Generator<PausedTab, void> {
     for (const paused of this.#paused) {
       if (now < paused.goneAt) return;

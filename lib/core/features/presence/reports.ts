@@ -46,12 +46,11 @@ export class Reports {
   }
 
   onUnsubscribe(reader: ClientReader): void {
-    const { self, backlog, states } = this.#parts;
+    const { self, backlog } = this.#parts;
     const local = this.#tracked.get(reader.channel);
     const remove = (): void => {
       local?.remove(reader);
       if (local !== undefined) this.#changed.add(local);
-      states.delete(reader);
     };
     // If this node owns the channel, a report that the user is on another node may wait in the backlog, and must be handled first.
     if (local?.owner === self && !backlog.isEmpty) backlog.addStep(remove, COST.item, 0);

@@ -129,6 +129,20 @@ test('polls that end before their node reports still bring a new state', (t) => 
   }
 });
 
+test('a query lists each tab once, although polls end and begin while it waits for other nodes', (t) => {
+  const { cluster, a, enter } = startRoom();
+  const poll = (state: number) => enter(a, { tab: `tab${state}`, state, isPoll: true }).session;
+  const isAnswered = true;
+  poll(1).onClosed(cluster.now, isAnswered);
+  const open = poll(2);
+  const { session, sink } = enter(a, null, 'asker');
+  session.onMessage({ type: 'presence', ref: 1, channel: 'room' }, cluster.now);
+  open.onClosed(cluster.now, isAnswered);
+  for (const state of [1, 2]) poll(state);
+  cluster.runUntil(() => sink.ofType('presence').length > 0, TIMEOUTS.readMs);
+  t.deepEqual(sink.ofType('presence')[0]!.members.find(({ user }) => user === 'ann')?.states, [1, 2]);
+});
+
 test('of too many tabs, those that changed last are listed, and an omitted one returns with its next change', (t) => {
   const { cluster, a, b, enter, seen } = startRoom();
   const numbers = Array.from({ length: 3 * LIMITS.presenceStatesMax }, (_, i) => 100 + i);
