@@ -21,7 +21,7 @@ import { checkChannel, checkUser } from '../wire/names.js';
 import { checkState } from '../wire/payload.js';
 import { startWithLast } from '../wire/position/after.js';
 import type { ChannelPattern, ForPattern, History, HistoryOptions, PatternOptions, Presence } from '../wire/queries.js';
-import { ChannelMembers } from './core/channel-members.js';
+import { type ChannelMembers, withStates } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { QueryDone, QueryRequest } from './core/pending-queries.js';
@@ -312,7 +312,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const isIndependent = (this.#hasOwnPosition && channel[0] === '@') || this.#core.readers.chosen.has(channel);
     if (!shared) {
       const start = isIndependent ? undefined : after;
-      this.#runtime.run((now) => this.#core.subscribe(channel, start, membersFor(options.presence, now)));
+      this.#runtime.run((now) => this.#core.subscribe(channel, start, this.#membersFor(options.presence, now)));
       shared = new SharedChannel(channel, this.#callsFor(channel));
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
@@ -403,7 +403,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   /** Asks who is subscribed to the channel with `presence` at this moment. */
   async presence(channel: string): Promise<Presence> {
     checkChannel(channel);
-    return this.#query({ type: 'presence', channel });
+    const presence: Presence = await this.#query({ type: 'presence', channel });
+    return { ...presence, members: presence.members.map(withStates) };
   }
 
   /**
@@ -533,6 +534,12 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (!this.emit('error', error)) warn(error);
   }
 
+  #membersFor(presence: SubscribeOptions['presence'], now: number): ChannelMembers | null {
+    if (!presence) return null;
+    if (presence !== true) checkState(presence);
+    return this.#core.readers.newMembers(presence === true ? undefined : presence, now);
+  }
+
   #setPresence(channel: string, changes: object): void {
     const state = { ...(this.#core.readers.membersOf(channel)?.state as PresenceState | undefined), ...changes };
     checkState(state);
@@ -572,12 +579,6 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if ([...this.#channels.values()].some(({ isActive }) => !isActive)) return;
     for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
   }
-}
-
-function membersFor(presence: SubscribeOptions['presence'], now: number): ChannelMembers | null {
-  if (!presence) return null;
-  if (presence !== true) checkState(presence);
-  return new ChannelMembers(presence === true ? undefined : presence, now);
 }
 
 function asError({ code, message, subcode }: ErrorBody): HalodError {

@@ -44,7 +44,7 @@ export interface SubscriptionEvents<T = unknown, Value = unknown> {
   join: PresentMember;
   /** A user has left the channel. */
   leave: PresentMember;
-  /** A user's presence state has changed. */
+  /** A user's presence state has changed, or one of the user's tabs has opened or closed. */
   update: PresentMember;
   /** The members have changed. The listener receives all of them. */
   presence: Presence;
@@ -258,7 +258,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
   }
 
   /**
-   * Changes the state that others see of this user in the channel. Fields that are not mentioned stay as they are, and undefined
+   * Changes the state that others see of this tab in the channel. Fields that are not mentioned stay as they are, and undefined
    * removes a field. If the subscription was made without the option `presence`, it reports the members from now on.
    */
   setPresence(state: PresenceState | object): void {

@@ -19,6 +19,7 @@ import type { StreamPositions } from './clients/session/stream-positions.js';
 import type { DirectUrlOf, SessionRequest, SessionSink } from './clients/session/types.js';
 import type { Core } from './core.js';
 import type { HistoryResult } from './delivery/history/history-answer.js';
+import type { TabRequest } from './features/presence/types.js';
 import type { ResultCallback } from './runtime/result.js';
 
 export interface LongPollRequest extends ClientAccess {
@@ -247,7 +248,7 @@ export class LongPoll<M> implements SessionSink {
     for (const channel of positions.channels) {
       if (user !== '' && channel === `@${user}`) continue;
       const presence = this.#request.presence?.get(channel);
-      const request = presence === undefined ? {} : { presence };
+      const request = presence === undefined ? {} : { presence: { ...presence, isPoll: true } satisfies TabRequest };
       this.#session.onMessage({ type: 'subscribe', channel, after: startOf(channel), ...request }, now());
     }
   }

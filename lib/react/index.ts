@@ -219,7 +219,7 @@ export function useLiveUpdates(channel: string | ChannelPattern | null, options:
  *
  * export function Online({ typing }: { typing: boolean }) {
  *   const { members } = usePresence('room:1', { typing });
- *   return members.map(({ user, state }) => <p key={user}>{user} {state?.typing && 'is typing'}</p>);
+ *   return members.map(({ user, states }) => <p key={user}>{user} {states.some((tab) => tab.typing) && 'is typing'}</p>);
  * }
  * ```
  */

@@ -24,6 +24,7 @@ export class ChannelReaders {
   /** The user for whom a node last sent its choice. */
   #chosenFor: string | undefined;
   #refreshedAt = 0;
+  #tab: string | undefined;
   readonly #ports: ClientPorts;
   readonly #core: BaseCore;
   readonly #manager: ConnectionManager;
@@ -107,7 +108,7 @@ export class ChannelReaders {
       }
       return;
     }
-    reader.members = new ChannelMembers(state, now);
+    reader.members = this.newMembers(state, now);
     this.#subscribeOnAll(reader);
   }
 
@@ -117,6 +118,11 @@ export class ChannelReaders {
     if (!reader?.members) return;
     reader.members = null;
     this.#subscribeOnAll(reader);
+  }
+
+  newMembers(state: unknown, now: number): ChannelMembers {
+    this.#tab ??= this.#ports.random.name(6);
+    return new ChannelMembers(state, now, this.#tab);
   }
 
   membersOf(channel: string): ChannelMembers | null {

@@ -3,12 +3,11 @@
  * exported state. Everything that its application would see is recorded in the run's history.
  */
 
-import { ChannelMembers, type MembersChange } from '../../../lib/client/core/channel-members.js';
+import type { ChannelMembers, MembersChange } from '../../../lib/client/core/channel-members.js';
 import { ClientCore } from '../../../lib/client/core/core.js';
 import type { ExportedState } from '../../../lib/client/core/ports.js';
 import type { ServerMessage, WireMessage } from '../../../lib/wire/messages.js';
 import { startWithLast } from '../../../lib/wire/position/after.js';
-import type { Presence } from '../../../lib/wire/queries.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
 import type { StateWrite } from '../checkers/state.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
@@ -100,9 +99,9 @@ export class ClientProgram extends ConnectedProgram implements Program {
     return this.#awayUntil > 0;
   }
 
-  /** The members of the channel, as the application sees them. */
-  presenceIn(channel: string): Presence | undefined {
-    return this.core.readers.membersOf(channel)?.presence;
+  /** The members of the channel and this client's own state; null if it uses no presence there. */
+  membersIn(channel: string): ChannelMembers | null {
+    return this.core.readers.membersOf(channel);
   }
 
   get isReading(): boolean {
@@ -192,7 +191,7 @@ export class ClientProgram extends ConnectedProgram implements Program {
       const restored = this.#exported !== undefined;
       if (this.keys === null)
         this.#world.record({ kind: 'sub', client: this.#reader, ch: channel, after: restored ? 'position' : 'now' });
-      const members = this.#plan.presence ? new ChannelMembers(undefined, now) : null;
+      const members = this.#plan.presence ? this.core.readers.newMembers(undefined, now) : null;
       this.core.subscribe(channel, restored ? undefined : startWithLast(this.#plan.last ?? 0), members);
     }
     this.core.start(now);

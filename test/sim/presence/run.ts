@@ -168,11 +168,16 @@ function checkClients(world: World, scenario: PresenceScenario, violations: Pres
   );
   const users = [...new Set(connected.map(({ user }) => user))].filter((user) => user !== '').sort();
   const anonymous = connected.filter(({ user }) => user === '').length;
+  const statesOf = (user: string): unknown[] =>
+    programs.flatMap((program, i) => {
+      const members = clients[i]!.user === user && !program.isAway && program.membersIn(ROOM);
+      return members ? [members.state ?? {}] : [];
+    });
   for (const [i, program] of programs.entries()) {
     const who = `${program.id} (${clients[i]!.user})`;
     if (program.isAway || !clients[i]!.presence) continue;
     if (!program.isReading) violations.push({ rule: 'not connected', what: who });
-    const seen = program.presenceIn(ROOM)!;
+    const seen = program.membersIn(ROOM)!.presence;
     const list = seen.users.toSorted().join();
     if (list !== users.join())
       violations.push({ rule: 'wrong list', what: `${who} sees ${list}, but ${users.join()} are connected` });
@@ -180,7 +185,18 @@ function checkClients(world: World, scenario: PresenceScenario, violations: Pres
       const counted = `${seen.count} and ${seen.anonymous} anonymous`;
       violations.push({ rule: 'wrong count', what: `${who} counts ${counted}, not ${users.length} and ${anonymous}` });
     }
-    for (const { user, state } of seen.members) {
+    for (const { user, state, states } of seen.members) {
+      const [shown, set] = [states, statesOf(user)].map((list) =>
+        list
+          .map((one) => JSON.stringify(one))
+          .sort()
+          .join(),
+      );
+      if (shown !== set)
+        violations.push({
+          rule: 'wrong state',
+          what: `${who} sees the states ${shown} for ${user}, whose tabs have ${set}`,
+        });
       const lastCommand = stateCommands.get(user);
       if (lastCommand !== undefined && lastCommand !== `state ${state}`) {
         const what = `${who} sees state ${state} for ${user}, who set ${lastCommand}`;

@@ -366,6 +366,7 @@ export class Session {
     const reader = this.#readerOf(channel);
     // a redirected client has no reader
     if (presence === undefined || reader === undefined) return;
+    this.#parts.presence.setTab(reader, presence);
     if (state !== '') this.#parts.presence.setState(reader, state, presence.ageMs);
     this.#parts.presence.watch(reader, presence.known ?? '', viewerOf(this));
   }
