@@ -1,2 +1,2 @@
 /** For the React hooks, which may import only from the client. */
-export { withEdit } from '../reader/edits.js';
+export { isRemoval, withEdit } from '../reader/edits.js';

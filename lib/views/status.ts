@@ -3,6 +3,7 @@ import type { HookEvents } from '../client/client.js';
 import type { Emitter } from '../client/emitter.js';
 import type { Client, HalodError } from '../client/index.js';
 
+/** Whether a hook is connected, and if not, why. */
 export interface ViewStatus {
   /**
    * `connecting` at first and after a lost connection, and `connected` while messages arrive. `closed` means that

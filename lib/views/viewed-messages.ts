@@ -14,13 +14,13 @@ export interface MessagesOptions {
 }
 
 /** Gets the messages for as long as the component is shown. */
-export interface MessageReceiver {
+export interface MessageTarget {
   /** Called for the first subscription, and for each one that replaces a refused one. */
   attach(subscription: Subscription, client: Client): void;
   stop?(): void;
 }
 
-export function receiverOf(onMessage: (message: Message) => void, { onReset }: MessagesOptions): MessageReceiver {
+export function receiverOf(onMessage: (message: Message) => void, { onReset }: MessagesOptions): MessageTarget {
   return {
     attach(subscription) {
       subscription.on('message', onMessage);
@@ -33,10 +33,10 @@ export function receiverOf(onMessage: (message: Message) => void, { onReset }: M
 export class ViewedMessages {
   readonly #connect: () => Client;
   readonly #channel: string | ChannelPattern | null;
-  readonly #startReceiver: () => MessageReceiver;
+  readonly #startReceiver: () => MessageTarget;
   #shown: ViewStatus;
 
-  constructor(connect: () => Client, channel: string | ChannelPattern | null, startReceiver: () => MessageReceiver) {
+  constructor(connect: () => Client, channel: string | ChannelPattern | null, startReceiver: () => MessageTarget) {
     this.#connect = connect;
     this.#channel = channel;
     this.#startReceiver = startReceiver;

@@ -3,10 +3,11 @@
  * from its message after that fetch has ended. If neither is certain, the query is fetched again. docs/design/live-queries.md
  * has the reasons.
  */
+
+import { isRemoval } from '../../client/edits.js';
 import type { Client, Message, Subscription } from '../../client/index.js';
-import { isRemoval } from '../../reader/edits.js';
 import { RenderBatch } from '../render-batch.js';
-import type { MessageReceiver } from '../viewed-messages.js';
+import type { MessageTarget } from '../viewed-messages.js';
 import { FetchTimes, type Moment, msSince, nextMoment, type QueryChange } from './fetch-times.js';
 import type { CachedQuery, DataOfKey, Queries, TanStackClient } from './tanstack.js';
 
@@ -50,7 +51,7 @@ export function queryHashOf({ queryClient, queryKey }: Omit<LiveUpdatesOptions, 
   return queries.defaultQueryOptions({ queryKey }).queryHash;
 }
 
-export class LiveQuery implements MessageReceiver {
+export class LiveQuery implements MessageTarget {
   readonly #queries: Queries;
   readonly #queryKey: readonly unknown[];
   readonly #queryHash: string;
