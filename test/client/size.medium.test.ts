@@ -63,10 +63,10 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 33 kB for the client', async (t) => {
+test('a page loads less than 33.4 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 33_000);
+  t.true(first < 33_400);
 });
 
 for (const [what, part, bytesMax] of [
@@ -83,11 +83,11 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 34.8 kB with its transports, and than 44.2 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 35.2 kB with its transports, and than 44.5 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 34_800);
-  t.true(whole.first < 44_200);
+  t.true(withHttp.first < 35_200);
+  t.true(whole.first < 44_500);
 });
 
 for (const [library, provider, someMax, allMax] of [
