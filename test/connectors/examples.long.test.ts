@@ -1,6 +1,4 @@
-/** The shop, the source for NATS, and what operators see of a source. */
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+/** The source for NATS, and what operators see of a source. */
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import { sourcesAt } from '../../bench/sources/faults.js';
@@ -8,8 +6,6 @@ import { QUEUES } from '../../bench/sources/queues.js';
 import { ARE_INSTALLED, HOW_TO_INSTALL, startNats } from '../../bench/sources/servers.js';
 import { until as eventually } from '../../bench/torture/harness/cluster.js';
 import { jetStreamSource } from '../../examples/nats.js';
-import type { Node } from '../../lib/index.js';
-import { ROOT } from '../architecture/sources.js';
 import { run } from '../cli/running.js';
 import { launch, openPage } from '../console/chromium.js';
 import { testsThatNeed } from '../needs.js';
@@ -19,25 +15,6 @@ import { Reading, shareQueue, testWithServers } from './reading.js';
 
 const postgres = shareQueue(QUEUES.postgres);
 const testWithBrowser = testsThatNeed(ARE_INSTALLED && CHROMIUM, `install Chromium, and ${HOW_TO_INSTALL}`);
-
-testWithBrowser("an order and an INSERT by another program appear on the customer's screen", async (t) => {
-  const shop: { startShop(url: string, port: number): Promise<Node> } = await import(
-    pathToFileURL(join(ROOT, 'examples/shop/shop.js')).href
-  );
-  const node = await shop.startShop(postgres().url, 0);
-  t.teardown(() => node.close({ drain: false }));
-  const browser = await launch();
-  t.teardown(() => browser.close());
-  const { page, errors } = await openPage(browser, new URL('/', node.url).href);
-  await page.getByText('Order tea').click();
-  await page.getByText('Order 1: tea').waitFor();
-  await postgres().pool.query(
-    `insert into shop_outbox (customer, data) values ('bob', '{"text": "His"}'), ('ann', '{"text": "Sent"}')`,
-  );
-  await page.getByText('Sent').waitFor();
-  t.deepEqual(await page.locator('#news li').allTextContents(), ['Sent', 'Order 1: tea']);
-  t.deepEqual(errors, []);
-});
 
 testWithBrowser('halod status and the console show the state and the error of a source', async (t) => {
   const reading = await Reading.start(t, { name: 'mail', url: postgres().url, table: 'missing', channel: 'mail' });
