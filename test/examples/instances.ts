@@ -43,7 +43,7 @@ async function start(t: ExecutionContext, [node, server]: Command, seeds: readon
 }
 
 /** Waits until each instance sees all others as alive. */
-async function untilConnected(instances: readonly Instance[]): Promise<void> {
+export async function untilConnected(instances: readonly Pick<Instance, 'port'>[]): Promise<void> {
   for (const { port } of instances) {
     await until('the instances are connected', PATIENCE_MS, async () => {
       const headers = { authorization: `Bearer ${KEY}` };
