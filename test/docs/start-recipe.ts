@@ -7,12 +7,13 @@ import { evaluate } from './recipes.js';
 
 export const SECRET = 'the secret of this test, which is long enough';
 
-/** The node runs on a free port, without seeds, files and signal handlers. `given` has the names that the page assumes. */
+/** The node runs on a free port, without seeds, files, databases and signal handlers. `given` has the names that the page assumes. */
 export async function startRecipe(t: ExecutionContext, code: string, given: object): Promise<Node> {
   let node: Node | undefined;
   const start = async ({ data: _, ...options }: CreateNodeOptions): Promise<Node> => {
     const server = options.server ?? (await listen(t, createServer()));
-    node = await createNode({ ...options, server, seeds: [], handleSignals: false });
+    const sources = options.sources?.filter((source) => !('url' in source)) ?? [];
+    node = await createNode({ ...options, server, sources, seeds: [], handleSignals: false });
     t.teardown(() => node!.close({ drain: false }).finally(() => server.close()));
     return node;
   };
