@@ -6,6 +6,7 @@ import type { ExecutionContext } from 'ava';
 import type { Page, Route } from 'playwright-core';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { findProgram, testsThatNeed } from '../needs.js';
+import { within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { CHROMIUM } from '../programs.js';
 import { HISTORY, shownOn, TeamSite, type TeamTab } from './team-site.js';
@@ -165,16 +166,24 @@ testWithSite('ten pages equal the database after a kill, a deploy, and a sleep b
   t.deepEqual(site.pageErrors, []);
 });
 
-/** The move is shown before its request is answered. Its failure must not undo a change that has arrived meanwhile. */
-async function moveAndFail(t: ExecutionContext, site: TeamSite, ann: TeamTab): Promise<void> {
-  const held = new Promise<Route>((resolve) => void ann.page.route('**/issues/1', resolve, { times: 1 }));
-  await ann.page.getByRole('combobox', { name: 'Issue 1' }).selectOption('done');
-  const request = await held;
+/** Moves an issue to "Done", and resolves with its request, which is held back. */
+async function moveToDone(page: Page, id: number): Promise<Route> {
+  const held = Promise.withResolvers<Route>();
+  await page.route(`**/issues/${id}`, held.resolve, { times: 1 });
+  await page.getByRole('combobox', { name: `Issue ${id}` }).selectOption('done');
+  return within(held.promise, 'the request', PATIENCE_MS);
+}
+
+/** A move is shown until its message arrives or it fails. Its failure does not undo a change that has arrived meanwhile. */
+async function checkMoves(t: ExecutionContext, site: TeamSite, ann: TeamTab): Promise<void> {
+  await (await moveToDone(ann.page, 4)).fulfill({ json: { id: 4, version: 2 } });
+  const failing = await moveToDone(ann.page, 1);
   await site.call('bob', 'PATCH', `${PROJECT}/issues/2`, { status: 'doing' });
   await ann.page.locator('section:nth-of-type(2)').getByText('Issue 2').waitFor();
-  t.deepEqual((await shownOn(ann.page)).board.slice(-2), ['Issue 2 doing', 'Issue 1 done']);
-  await request.fulfill({ status: 500 });
+  t.deepEqual((await shownOn(ann.page)).board.slice(-3), ['Issue 2 doing', 'Issue 1 done', 'Issue 4 done']);
+  await failing.fulfill({ status: 500 });
   await ann.page.locator('.board [role=alert]').waitFor();
+  await site.call('bob', 'PATCH', `${PROJECT}/issues/4`, { status: 'doing' });
   await site.untilEqual([ann]);
 }
 
@@ -193,7 +202,7 @@ testWithSite('members share a board and a chat, get mail if they do not read, an
   t.is(await site.call('a visitor', 'GET', '/api/projects'), 401);
   t.is(await site.call('ann', 'PUT', `${PROJECT}/members/No%20name`), 400);
 
-  await moveAndFail(t, site, ann);
+  await checkMoves(t, site, ann);
   await enter(ann.page, 'New issue', 'Write the post');
   await bob.page.getByRole('combobox', { name: 'Write the post' }).selectOption('doing');
   await ann.page
@@ -228,7 +237,8 @@ testWithSite('members share a board and a chat, get mail if they do not read, an
     return { ended };
   }, '/halod/v1/client.mjs');
   await ann.page.getByLabel('Remove bob').click();
-  t.is(await reader.evaluate(({ ended }) => ended), 'forbidden');
+  const refusal = reader.evaluate(({ ended }) => ended);
+  t.is(await within(refusal, 'the end of the subscription', PATIENCE_MS), 'forbidden');
   await bob.page.getByText('Choose one of your projects').waitFor();
   await site.call('ann', 'POST', `${PROJECT}/messages`, { text: 'Without bob' });
   await enter(ann.page, 'Add a member', 'bob');
