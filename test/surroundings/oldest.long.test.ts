@@ -89,11 +89,12 @@ async function runWithOldest(t: ExecutionContext, args: readonly string[]): Prom
 testWithOldest('the tests of the adapters and of the hooks pass with the lowest versions', async (t) => {
   const stdout = await runWithOldest(t, [
     'dist/test/{adapters,react}/*.test.js',
-    'dist/test/views/situations.test.js',
+    'dist/test/views/{situations,live-query}.test.js',
     '!**/*.long.test.js',
   ]);
   for (const file of ['socket-io', 'graphql', 'crossws', 'hocuspocus', 'opentelemetry', 'react', 'Vue', 'Svelte'])
     t.regex(stdout, new RegExp(`^ok .*${file}`, 'm'));
+  t.regex(stdout, /^ok .*live-query/m);
 });
 
 testWithOldest('the tests of how sources connect and read pass with the lowest versions of pg and redis', async (t) => {
