@@ -149,7 +149,7 @@ export class Parts implements DeliveryParts {
     this.notes = new SharedNotes(this, (peer, notes) => this.patterns.sendNotes(peer, notes));
     this.repairs = new Repairs(this, this.notes);
     this.lostLogs = new LostLogs(this.channels, this.loneStart, this.clock);
-    this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock, this.slices.now);
+    this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
     this.queries = new HistoryQueries(this);
     this.handover = new Handover(store, copies, this.channels.refill, this.slices, (now) => this.clock.at(now));
     this.feeds = new Feeds(this);

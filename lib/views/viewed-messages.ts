@@ -1,5 +1,6 @@
 /** The store behind a hook that passes messages on to the app's own store, and shows only its status. */
 import type { ChannelPattern, Client, Message, Subscription } from '../client/index.js';
+import { onMissed } from './recent.js';
 import { RenderBatch } from './render-batch.js';
 import { CONNECTED, NO_CHANNEL, STARTING, subscribeWhenPossible, type ViewStatus, watchStatus } from './status.js';
 import { ignore } from './view.js';
@@ -22,10 +23,12 @@ export interface MessageTarget {
 
 export function receiverOf(onMessage: (message: Message) => void, { onReset }: MessagesOptions): MessageTarget {
   return {
-    attach(subscription) {
+    attach(subscription, client) {
       subscription.on('message', onMessage);
       // without a listener, the subscription warns of a gap
-      if (onReset) subscription.once('subscribed', () => onReset()).on('gap', () => onReset());
+      if (!onReset) return;
+      subscription.once('subscribed', () => onReset());
+      onMissed(subscription, client, () => onReset());
     },
   };
 }

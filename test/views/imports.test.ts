@@ -13,8 +13,8 @@ const MODULES: Record<string, readonly string[]> = {
   useChannelState: ['state-versions', 'viewed-pattern-state', 'viewed-state'],
   useStream: ['viewed-stream'],
   usePresence: ['viewed-presence'],
-  useMessages: ['viewed-messages'],
-  useLiveUpdates: ['viewed-messages', 'queries/fetch-times', 'queries/live-query'],
+  useMessages: ['viewed-messages', 'recent'],
+  useLiveUpdates: ['viewed-messages', 'recent', 'queries/fetch-times', 'queries/live-query'],
   useChosenChannels: ['viewed-client'],
   useConnection: ['viewed-client'],
 };

@@ -34,7 +34,7 @@ function applyChange(data: Data, { data: change }: Message): Data {
   return { ...data, pages: data.pages.map((rows, page) => pageOf(changed(rows, change as Change), page)) };
 }
 
-class FakeSubscription extends Emitter<{ subscribed: undefined; message: Message; gap: undefined }> {
+class FakeSubscription extends Emitter<{ subscribed: { position: string }; message: Message; gap: undefined }> {
   readonly channel = 'rows';
   /** The index of its next message; undefined until it is active. */
   next: number | undefined;
@@ -124,7 +124,7 @@ class World {
     this.#underWay.push(() => {
       if (this.#page?.subscription !== subscription) return;
       subscription.next = this.#history.length;
-      subscription.fire('subscribed', undefined);
+      subscription.fire('subscribed', { position: 'any' });
     });
   }
 

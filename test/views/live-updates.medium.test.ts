@@ -1,11 +1,12 @@
 /** `useLiveUpdates` with a real node, and with TanStack Query's own bindings for React, Vue and Svelte. */
 import './library.js';
+import { mock } from 'node:test';
 import * as Query from '@tanstack/react-query';
 import test, { type ExecutionContext } from 'ava';
 import { createElement as h, type ReactNode, StrictMode, Suspense } from 'react';
 import { until as eventually } from '../../bench/torture/harness/cluster.js';
 import { type Client, connect, type Message } from '../../lib/client/index.js';
-import { HalodProvider, useLiveUpdates } from '../../lib/react/index.js';
+import { HalodProvider, useLiveUpdates, useMessages } from '../../lib/react/index.js';
 import { startNode, until } from '../node/running.js';
 import { loadSvelte } from './svelte-build.js';
 
@@ -23,8 +24,9 @@ const apply = (rows: string[], { data }: Message): string[] => [...new Set([...r
 async function startApp(t: ExecutionContext) {
   const held = { socket: false, api: false };
   const authenticate = () => until(() => !held.socket, 'the socket').then(() => ({ user: 'ann' }));
-  const node = await startNode(t, { authenticate, authorize: () => true });
-  // a node knows nothing of the time before its start, so it would send a page of that time to the database again
+  const start = (port = 0) => startNode(t, { port, authenticate, authorize: () => true });
+  const node = await start();
+  // a cluster knows nothing of the time before its start, so a page of that time would fetch again
   await eventually('the node is older than the pages', 10_000, async () => {
     return !(await node.history('a', { after: 'recent-2500' })).gap;
   });
@@ -35,6 +37,7 @@ async function startApp(t: ExecutionContext) {
   const app = {
     held,
     node,
+    lists,
     page,
     fetches: 0,
     client: (): Client => (client ??= connect(node.url)),
@@ -46,7 +49,11 @@ async function startApp(t: ExecutionContext) {
     },
     async add(row: string, list = 'a'): Promise<void> {
       lists[list]!.push(row);
-      await node.publish(list, row);
+      await app.node.publish(list, row);
+    },
+    async restartInMemory(): Promise<void> {
+      await app.node.close({ drain: false });
+      app.node = await start(Number(new URL(node.url).port));
     },
     async shows(text: string): Promise<void> {
       await until(() => page.textContent === text, text).catch(() => undefined);
@@ -169,6 +176,54 @@ test.serial('a pattern without apply, and a history that is cleared, make the qu
   await until(() => app.fetches === 3, 'the fetch for the pattern');
   await app.add('2');
   await app.shows('connected 1,2');
+});
+
+function Store({ onReset }: { onReset(): void }): ReactNode {
+  useMessages('a', () => {}, { onReset });
+  return null;
+}
+
+test.serial('a page whose channel has had no message loads again after the cluster has lost its history', async (t) => {
+  const app = await startApp(t);
+  let resets = 0;
+  showInReact(t, app)([h(List, { app, key: 1 }), h(Store, { onReset: () => resets++, key: 2 })]);
+  await app.shows('connected 1');
+  app.client().networkChanged();
+  await app.client().ready();
+  await app.client().history('a');
+  t.deepEqual([app.fetches, resets], [1, 1]);
+  app.lists['a']!.push('lost');
+  await app.restartInMemory();
+  await app.shows('connected 1,lost');
+  await until(() => resets === 2, 'the reset');
+});
+
+function Misused({ app }: { app: App }): ReactNode {
+  const queryClient = Query.useQueryClient();
+  useLiveUpdates('a', { queryClient, queryKey: ['a'], apply: async (rows, message) => apply(rows, message) });
+  const { status } = useLiveUpdates('a', { queryClient, queryKey: ['typo'] });
+  return `${status} ${Query.useQuery({ queryKey: ['a'], queryFn: () => app.fetch() }).data}`;
+}
+
+test.serial('an async apply and a wrong key are named in the console', async (t) => {
+  const app = await startApp(t);
+  const [error, warn] = [mock.method(console, 'error', () => {}), mock.method(console, 'warn', () => {})];
+  t.teardown(() => mock.reset());
+  showInReact(t, app)(h(Misused, { app }));
+  await app.shows('connected 1');
+  await app.add('2');
+  await app.shows('connected 1,2');
+  t.regex(String(error.mock.calls[0]!.arguments), /not a promise/);
+  t.regex(String(warn.mock.calls[0]!.arguments), /no query with the whole key \["typo"\]/);
+});
+
+test.serial('a message without data makes a query with apply fetch again', async (t) => {
+  const app = await startApp(t);
+  showInReact(t, app)(h(List, { app }));
+  await app.shows('connected 1');
+  app.lists['a']!.push('large');
+  await app.node.publish('a', null);
+  await app.shows('connected 1,large');
 });
 
 /** Each shows the list `a`, and returns a function that changes its query and its channel to `b`. */

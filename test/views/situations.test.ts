@@ -350,6 +350,7 @@ const SITUATIONS: Record<string, (t: ExecutionContext, open: Open, library: UiLi
     let isOffline = false;
     const authenticate = () => until(() => !isOffline, 'the network').then(() => ({ user: 'bob' }));
     const page = await open([], { history: 2, authenticate });
+    await page.node.publish('a', 'earlier');
     const { port } = new URL(page.node.url);
     const network = await Relay.start(t, Number(port));
     const call = store('a', ({ data }: Message) => events.push(data), { onReset: () => events.push('reset') });

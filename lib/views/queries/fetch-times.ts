@@ -2,25 +2,8 @@
  * Records when the fetches of a query cache begin. A message is published after its change was committed, so a fetch
  * includes the changes of all messages that were published before it began.
  */
+import { type Moment, nextMoment } from '../recent.js';
 import type { CachedQuery, QueryCache, QueryCacheEvent } from './tanstack.js';
-
-/** A time in this page. `order` tells apart what happens within one tick of the clocks. */
-export interface Moment {
-  readonly order: number;
-  readonly pageTime: number;
-  readonly date: number;
-}
-
-let moments = 0;
-
-export function nextMoment(): Moment {
-  return { order: ++moments, pageTime: performance.now(), date: Date.now() };
-}
-
-/** Uses both clocks, because one stops while the device sleeps, and the other can be set back. */
-export function msSince({ pageTime, date }: Moment): number {
-  return Math.max(performance.now() - pageTime, Date.now() - date);
-}
 
 /** Stands for the start of a fetch that was not observed, but is still running. */
 function pageStart(): Moment {

@@ -6,9 +6,10 @@
 
 import { isRemoval } from '../../client/edits.js';
 import type { Client, Message, Subscription } from '../../client/index.js';
+import { historySince, type Moment, msSince, nextMoment, onMissed, TRANSIT_MS } from '../recent.js';
 import { RenderBatch } from '../render-batch.js';
 import type { MessageTarget } from '../viewed-messages.js';
-import { FetchTimes, type Moment, msSince, nextMoment, type QueryChange } from './fetch-times.js';
+import { FetchTimes, type QueryChange } from './fetch-times.js';
 import type { CachedQuery, DataOfKey, Queries, TanStackClient } from './tanstack.js';
 
 /** The options of `useLiveUpdates`. `Key` is the type of the query's key, and `T` is the type of the messages' data. */
@@ -20,7 +21,7 @@ export interface LiveUpdatesOptions<Key = readonly unknown[], T = unknown> {
   /**
    * Returns the query's data with the message's change, and leaves its argument as it is. The data may already include
    * that change, so replace a row instead of appending it. If this function is missing or returns `undefined`, the query
-   * is fetched again.
+   * is fetched again. So it is for a message whose data is `null`, which this function does not get.
    */
   readonly apply?: ((data: DataOfKey<Key>, message: Message<T>) => DataOfKey<Key> | undefined) | undefined;
 }
@@ -31,8 +32,6 @@ const BURST_MS = 1_000;
 /** The pause after a failed fetch doubles from the first of these to the second. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
-/** How long a request for recent messages may take. It asks for that much more, because its way to the node takes time. */
-const LOOK_BACK_MS = 1_000;
 /** If more messages arrive during one fetch, they are dropped and the query is fetched again. */
 const KEPT_MAX = 10_000;
 
@@ -70,6 +69,7 @@ export class LiveQuery implements MessageTarget {
   /** When the first of the messages came for which `#timer` waits. */
   #burstBeganAt: Moment | undefined;
   #failures = 0;
+  #hasWarned = false;
 
   constructor({ queryClient, queryKey, apply }: LiveUpdatesOptions) {
     this.#queries = queryClient as Queries;
@@ -84,9 +84,9 @@ export class LiveQuery implements MessageTarget {
     subscription
       .once('subscribed', () => void this.#lookBack(client, subscription.channel))
       .on('message', (message) => this.#onMessage(message))
-      .on('gap', () => this.#onMissed())
       // the deleted messages may be among those that were published while the client was offline
       .on('deleted', () => this.#onMissed());
+    onMissed(subscription, client, () => this.#onMissed());
   }
 
   stop(): void {
@@ -133,6 +133,13 @@ export class LiveQuery implements MessageTarget {
   #onMessage(message: Message): void {
     // cursors and the like describe no change, and their loss causes no gap
     if (message.keep === false) return;
+    if (!this.#query && !this.#hasWarned) {
+      this.#hasWarned = true;
+      console.warn(
+        'halod: %s',
+        `useLiveUpdates finds no query with the whole key ${this.#queryHash} in its queryClient`,
+      );
+    }
     if (this.#received.push({ message, at: nextMoment() }) > KEPT_MAX) this.#onMissed();
     else this.#batch.renderSoon();
   }
@@ -171,9 +178,11 @@ export class LiveQuery implements MessageTarget {
 
   #tryToApply(data: unknown, message: Message): unknown {
     try {
-      return this.#apply(data, message);
+      const changed = message.data === null ? undefined : this.#apply(data, message);
+      if (changed instanceof Promise) throw new TypeError('apply must return the data, and not a promise');
+      return changed;
     } catch (error) {
-      console.error('halod: %s', 'apply has thrown, so the query is fetched again', error);
+      console.error('halod: %s', 'apply has failed, so the query is fetched again', error);
       return undefined;
     }
   }
@@ -210,9 +219,8 @@ export class LiveQuery implements MessageTarget {
 
 /** Returns undefined unless the nodes are sure to have them all, and have sent them in one page. */
 async function messagesSince(moment: Moment, client: Client, channel: string): Promise<Message[] | undefined> {
-  const after = `recent-${Math.ceil(msSince(moment)) + LOOK_BACK_MS}`;
-  const tooLate = new Promise<undefined>((resolve) => setTimeout(resolve, LOOK_BACK_MS));
-  const page = await Promise.race([client.history(channel, { after }).catch(() => undefined), tooLate]);
+  const tooLate = new Promise<undefined>((resolve) => setTimeout(resolve, TRANSIT_MS));
+  const page = await Promise.race([historySince(moment, client, channel).catch(() => undefined), tooLate]);
   if (!page || page.gap || page.more || page.deleted) return undefined;
   return page.messages.filter((message) => !isRemoval(message));
 }

@@ -65,7 +65,7 @@ test('recent messages are complete on every node, also those that an earlier own
   }
 });
 
-test('recent messages have a gap if some were removed, or the time reaches back before the start of the node', (t) => {
+test('recent messages have a gap if some were removed, or the time reaches back before the start of the cluster', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(1, { channels: { history: { messages: 1, bytes: 1_000_000, ageMs: 3_600_000 } } });
   const hasGap = (ms: number): boolean => historyOf(cluster, cluster.nodes[0]!, `recent-${ms}`, 100).gap;

@@ -185,7 +185,10 @@ export class ScriptedCluster {
     const channels = new Channels(options, self, ports);
     const isFounder = false;
     const start = { isFirstNode: isFounder, awaitsHistory: () => false };
-    const reads = new LocalReads(channels, new LostLogs(channels, start, { beganAt: 1 }), { at: (now) => now }, 0);
+    const reads = new LocalReads(channels, new LostLogs(channels, start, { beganAt: 1 }), {
+      at: (now) => now,
+      beganAt: 0,
+    });
     this.#nodes.set(name, {
       channels,
       reads,

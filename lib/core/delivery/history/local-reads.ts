@@ -54,11 +54,9 @@ export class LocalReads {
   readonly #channels: ReadableChannels;
   readonly #store: ChannelStore;
   readonly #lostLogs: LostLogs;
-  readonly #clock: Pick<ClusterClock, 'at'>;
-  readonly #startedAt: number;
+  readonly #clock: Pick<ClusterClock, 'at' | 'beganAt'>;
 
-  constructor(channels: ReadableChannels, lostLogs: LostLogs, clock: Pick<ClusterClock, 'at'>, now: number) {
-    this.#startedAt = now;
+  constructor(channels: ReadableChannels, lostLogs: LostLogs, clock: Pick<ClusterClock, 'at' | 'beganAt'>) {
     this.#channels = channels;
     this.#store = channels.store;
     this.#clock = clock;
@@ -187,10 +185,11 @@ export class LocalReads {
     // an earlier owner may have stamped them
     const since = store.stampAt(now) - (ageMs + CLOCK_SPREAD_MS) * STAMPS_PER_MS;
     const position = new Map(channel && this.#positionBefore(channel, store.entries.indexOfStamp(channel, since)));
-    const goneUpTo = Math.max(channel?.removedStamp ?? 0, store.evictedUpTo, store.faults.lostUpTo);
-    // before this process began, the cluster may have restarted without its history
-    const knownMs = Math.min(now - this.#startedAt, store.options.emptyChannelTtlMs);
-    const removed = goneUpTo >= since || ageMs > knownMs ? 'age' : null;
+    const { evictedUpTo, faults, options } = store;
+    const lostUpTo = Math.max(faults.lostUpTo, faults.stampOf({ kind: 'missed' }));
+    const knownMs = Math.min(this.#clock.at(now) - this.#clock.beganAt, options.emptyChannelTtlMs);
+    const isGone = Math.max(channel?.removedStamp ?? 0, evictedUpTo, lostUpTo) >= since;
+    const removed = isGone || ageMs > knownMs ? 'age' : null;
     this.#skipDamage(name, position);
     const gap = this.#gapAt(name, position, { removed, wantsBeginning: true });
     return { gap, entries: [], position: withinLimit(shortened(position)), complete: false, notYet: null };
