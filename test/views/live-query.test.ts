@@ -1,7 +1,14 @@
 /** Commits, fetches, messages and gaps happen in a random order, with TanStack Query's own cache and under virtual time. */
 import { mock } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { dehydrate, hydrate, InfiniteQueryObserver, QueryClient, QueryObserver } from '@tanstack/react-query';
+import {
+  dehydrate,
+  hydrate,
+  InfiniteQueryObserver,
+  MutationObserver,
+  QueryClient,
+  QueryObserver,
+} from '@tanstack/react-query';
 import test from 'ava';
 import { Emitter } from '../../lib/client/emitter.js';
 import type { Client, Message, Subscription } from '../../lib/client/index.js';
@@ -144,6 +151,20 @@ class World {
     });
   }
 
+  write(): void {
+    this.#queryClient.setQueryData(queryKey, this.shown);
+  }
+
+  /** An optimistic update, whose mutation fails and restores a snapshot of the cache. */
+  mutate(): void {
+    const client = this.#queryClient;
+    const snapshot = this.shown;
+    const mutationFn = () => new Promise((_, reject) => this.#underWay.push(() => reject(new Error('refused'))));
+    const onError = () => client.setQueryData(queryKey, snapshot);
+    new MutationObserver(client, { mutationFn, onError }).mutate().catch(() => {});
+    if (snapshot) client.setQueryData(queryKey, applyChange(snapshot, { data: [0, -1, Infinity] } as Message));
+  }
+
   /** One of the things that apps and TanStack Query do with a query. */
   disturb(): void {
     const client = this.#queryClient;
@@ -221,8 +242,8 @@ class World {
   }
 }
 
-/** A rare seed: the page applies a message after a gap, and unmounts before it has fetched again. */
-const UNMOUNT_AFTER_GAP = 37_851;
+/** A mutation that begins during a fetch and fails after it; an unmount between a gap and its fetch. */
+const RARE_SEEDS = [14_034, 37_851];
 
 test.before(() => {
   mock.timers.enable({ apis: ['setTimeout', 'Date'], now: 1 });
@@ -232,7 +253,7 @@ test.after.always(() => mock.reset());
 
 test.serial('the cache always ends equal to the database', async (t) => {
   const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 1_000) }, (_, i) => i);
-  for (const seed of [UNMOUNT_AFTER_GAP, ...seeds]) {
+  for (const seed of [...RARE_SEEDS, ...seeds]) {
     const random = new SeededRandom(seed);
     const world = new World(random, { isInfinite: random.chance(0.5), hasApply: random.chance(0.8) });
     const commitAndSend = (): void => {
@@ -255,6 +276,7 @@ test.serial('the cache always ends equal to the database', async (t) => {
     const rare = [world.skipMessages, world.unmount, world.renderOnServer, world.disturb, world.disturb];
     // a later fetch mends most mistakes, so a run is short, and has only some kinds of step
     const kinds = [...common, ...rare.filter(() => random.chance(0.4))];
+    if (seed % 2 === 0) kinds.push(world.mutate);
     for (let steps = random.below(50); steps > 0; steps--) {
       const step = random.chance(0.35) ? world.finishSomething : random.pick(kinds);
       step.call(world);
@@ -292,6 +314,16 @@ for (const [hasApply, more] of [
       t.deepEqual(world.shown, world.expected);
     },
   );
+
+test.serial('an app that writes to the cache after each fetch causes only one more', async (t) => {
+  const world = new World(new SeededRandom(1), { hasFaults: false });
+  for (let round = 0; round < 3; round++) {
+    await world.settle();
+    world.write();
+  }
+  await world.settle();
+  t.is(world.fetches, 2);
+});
 
 test.serial('steady messages without apply do not put off the fetch for more than a second', async (t) => {
   const world = new World(new SeededRandom(1), { hasApply: false, hasFaults: false });

@@ -17,8 +17,8 @@ interface Fetches {
   readonly running?: Moment | undefined;
 }
 
-/** `new-data`: something other than `setQueryData` has replaced the query's data. */
-export type QueryChange = 'new-data' | 'failed' | 'other';
+/** `written`: the app has called `setQueryData`. `new-data`: something else has replaced the query's data. */
+export type QueryChange = 'new-data' | 'written' | 'failed' | 'other';
 
 const BY_CACHE = new WeakMap<QueryCache, FetchTimes>();
 
@@ -26,6 +26,7 @@ export class FetchTimes {
   readonly #fetches = new WeakMap<CachedQuery, Fetches>();
   /** By the hash of a query. */
   readonly #listeners = new Map<string, Set<(change: QueryChange) => void>>();
+  #isApplying = false;
 
   /** Records from the first call on, for as long as the cache exists, because a query may be fetched before its hook mounts. */
   static of(cache: QueryCache): FetchTimes {
@@ -40,6 +41,16 @@ export class FetchTimes {
 
   get(query: CachedQuery | undefined): Fetches {
     return (query && this.#fetches.get(query)) ?? {};
+  }
+
+  /** Runs a `setQueryData` that applies messages, which is not reported as `written`. */
+  applying(write: () => void): void {
+    this.#isApplying = true;
+    try {
+      write();
+    } finally {
+      this.#isApplying = false;
+    }
   }
 
   /** Treats the query's data as being of unknown age. */
@@ -62,14 +73,16 @@ export class FetchTimes {
     const isFetched = action?.type === 'success' && !action.manual;
     // hydration, a reset, or a cancelled fetch
     const isReplaced = action?.type === 'setState';
+    const isWritten = action?.manual && !this.#isApplying;
+    const listeners = this.#listeners.get(query.queryHash);
     if (isFetched) loaded = running ?? loaded;
-    if (isReplaced) loaded = undefined;
+    if (isReplaced || (isWritten && !listeners)) loaded = undefined;
     // without a `queryFn`, the query waits for a fetch that a server has begun
     if (action?.type === 'fetch') running = query.options.queryFn ? nextMoment() : pageStart();
     // the events of observers have no action, and come before the action that has caused them
     if (action) this.#fetches.set(query, { loaded, running: isReloading(query) ? running : undefined });
-    const change = isFetched || isReplaced ? 'new-data' : action?.type === 'error' ? 'failed' : 'other';
-    for (const listener of this.#listeners.get(query.queryHash) ?? []) listener(change);
+    const otherChange = isWritten ? 'written' : action?.type === 'error' ? 'failed' : 'other';
+    for (const listener of listeners ?? []) listener(isFetched || isReplaced ? 'new-data' : otherChange);
   }
 }
 

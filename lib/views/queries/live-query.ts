@@ -68,6 +68,10 @@ export class LiveQuery implements MessageTarget {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** When the first of the messages came for which `#timer` waits. */
   #burstBeganAt: Moment | undefined;
+  /** The app's own write may undo a change. False after the fetch that mends that, or a write after each fetch would loop. */
+  #mayBeUndone = true;
+  /** That fetch is still to come. It waits for the app's mutations, so that it undoes no optimistic update. */
+  #isWritten = false;
   #failures = 0;
   #hasWarned = false;
 
@@ -123,6 +127,10 @@ export class LiveQuery implements MessageTarget {
 
   #onQueryChange(change: QueryChange): void {
     if (change === 'failed') this.#failures++;
+    if (change === 'written' && (this.#mayBeUndone || this.#queries.isMutating() > 0)) {
+      this.#isWritten = true;
+      this.#requireFetchAfter(nextMoment());
+    }
     if (change === 'new-data') {
       this.#failures = this.#appliedCount = 0;
       this.#applyNew();
@@ -140,11 +148,13 @@ export class LiveQuery implements MessageTarget {
         `useLiveUpdates finds no query with the whole key ${this.#queryHash} in its queryClient`,
       );
     }
+    this.#mayBeUndone = true;
     if (this.#received.push({ message, at: nextMoment() }) > KEPT_MAX) this.#onMissed();
     else this.#batch.renderSoon();
   }
 
   #onMissed(): void {
+    this.#mayBeUndone = true;
     this.#forgetMessages();
     this.#requireFetchAfter(nextMoment());
   }
@@ -172,8 +182,9 @@ export class LiveQuery implements MessageTarget {
       else data = changed;
     }
     // keeps `dataUpdatedAt`, so that the app's own `staleTime` means what it did
+    const options = { updatedAt: query.state.dataUpdatedAt };
     if (data !== query.state.data)
-      this.#queries.setQueryData(this.#queryKey, data, { updatedAt: query.state.dataUpdatedAt });
+      this.#times.applying(() => this.#queries.setQueryData(this.#queryKey, data, options));
   }
 
   #tryToApply(data: unknown, message: Message): unknown {
@@ -210,6 +221,8 @@ export class LiveQuery implements MessageTarget {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       this.#timer = this.#burstBeganAt = undefined;
+      if (this.#isWritten && this.#queries.isMutating() > 0) return this.#fetchIn(QUIET_MS);
+      if (this.#isWritten) this.#isWritten = this.#mayBeUndone = false;
       if (!this.#isOutdated || this.#isFetching) return;
       const query = this.#query;
       void this.#queries.invalidateQueries({ predicate: (other) => other === query }, { cancelRefetch: false });

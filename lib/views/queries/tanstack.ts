@@ -11,6 +11,7 @@ export interface TanStackClient {
 /** The same, with the arguments that halod passes. Each binding of TanStack Query has generic types of its own for them. */
 export interface Queries {
   getQueryCache(): QueryCache;
+  isMutating(): number;
   defaultQueryOptions(options: { queryKey: readonly unknown[] }): { queryHash: string };
   setQueryData(queryKey: readonly unknown[], data: unknown, options: { updatedAt: number }): unknown;
   invalidateQueries(
