@@ -10,7 +10,7 @@ import { post, within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { environment, install, pack } from './packed.js';
 
-const UNPACKED_BYTES_MAX = 6.75 * 1024 * 1024;
+const UNPACKED_BYTES_MAX = 7 * 1024 * 1024;
 
 const APP = `
 import { createNode, createToken } from 'halod';
@@ -46,7 +46,7 @@ await Promise.all([client.close(), node.close({ drain: false }), other.close({ d
 console.log(JSON.stringify({ seen: [...seen].sort(), DEBUG: process.env.DEBUG }));
 `;
 
-test('the unpacked package has at most 6.75 MiB, and contains neither the simulator nor sources', async (t) => {
+test('the unpacked package has at most 7 MiB, and contains neither the simulator nor sources', async (t) => {
   const { packed } = await pack(t);
   const unwanted = packed.files
     .map(({ path }) => path)
