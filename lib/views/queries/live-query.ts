@@ -190,7 +190,8 @@ export class LiveQuery implements MessageTarget {
   #tryToApply(data: unknown, message: Message): unknown {
     try {
       const changed = message.data === null ? undefined : this.#apply(data, message);
-      if (changed instanceof Promise) throw new TypeError('apply must return the data, and not a promise');
+      if (typeof (changed as Promise<unknown> | undefined)?.then === 'function')
+        throw new TypeError('apply must return the data, and not a promise');
       return changed;
     } catch (error) {
       console.error('halod: %s', 'apply has failed, so the query is fetched again', error);
