@@ -112,7 +112,7 @@ testWithServers('the position is saved through PgBouncer, and again if its table
   t.deepEqual(await readUpTo(t, 2, source), [2]);
 });
 
-testWithServers('a role that may only read delivers, and is told the SQL for each missing right', async (t) => {
+testWithServers('a source with a read-only role delivers, and logs the SQL for each missing grant', async (t) => {
   await sql("create schema strict; grant usage on schema strict to public; create role strict login password 'x'");
   const url = queue().url.replace(/\/\/.*@/, '//strict:x@');
   const source = await create('strict.outbox', { name: 'strict', url, deleteAfter: '1s' });

@@ -179,7 +179,7 @@ testWithServers('a URL may have the database as a parameter, a Unix socket, and 
     t.deepEqual(await (await Reading.start(t, { ...sourceAt(url, 'elsewhere'), name })).upTo(1), [1]);
 });
 
-testWithServers('a user who may only read the stream delivers, and is told which key to allow', async (t) => {
+testWithServers('a source with a read-only user delivers, and names the key that it needs', async (t) => {
   await queue().send('ACL', 'SETUSER', 'reader', 'on', '>x', '~guarded', '+@all');
   await queue().write('guarded', orders(1));
   const reading = await Reading.start(t, sourceAt(`redis://reader:x@127.0.0.1:${queue().server.port}`, 'guarded'));

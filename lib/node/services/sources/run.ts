@@ -185,8 +185,8 @@ export class SourceRun {
   }
 
   /**
-   * Replaces refused messages with their dead letters, and drops refused dead letters. The first letter is cut to the
-   * room in the checkpoint. If there is no room for a later one, its message stays, and is replaced when it is refused again.
+   * Replaces refused messages with their dead letters, and drops refused dead letters. The first letter is truncated to
+   * fit into the checkpoint. If a later letter does not fit, its message is sent again, and replaced after the next refusal.
    */
   #withDeadLetters(left: readonly Unpublished[]): SourceMessage[] {
     let roomBytes = INLINE_BYTES_MAX - this.#checkpoints.bytesOf(left.map(({ message }) => message));
