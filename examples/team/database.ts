@@ -26,10 +26,7 @@ export async function transaction<T>(change: (tx: pg.PoolClient) => Promise<T>):
 
 /** Call this after the change, whose lock on the row then puts the row's messages into the order of its commits. */
 export async function announce(tx: pg.PoolClient, channels: string[], data: object): Promise<void> {
-  const json = JSON.stringify(data);
-  // a message has at most 64 KiB, and `null` makes the pages fetch instead
-  const fitting = Buffer.byteLength(json) < 40_000 ? json : 'null';
-  await tx.query('insert into outbox (channels, data) values ($1, $2)', [channels, fitting]);
+  await tx.query('insert into outbox (channels, data) values ($1, $2)', [channels, data]);
 }
 
 export async function isMember(user: string, project: string): Promise<boolean> {

@@ -49,8 +49,8 @@ export interface QueueBatch<P = unknown> extends SourceBatch<P> {
 export interface PositionStore {
   /** What an operator must do so that positions are saved, or entries are deleted. */
   readonly caveat: string | undefined;
-  /** All entries up to `position` are published. It is called again and again, and writes only what has changed. */
-  save(position: unknown): Promise<void>;
+  /** All entries up to `position` are published. Writes only what has changed. False if the right to write is missing. */
+  save(position: unknown): Promise<boolean>;
   /** Deletes a batch of the entries that are due. Returns whether there may be more. */
   deleteDue?(): Promise<boolean>;
 }
@@ -60,6 +60,8 @@ export interface Connector {
   read(position: unknown, signal: AbortSignal): AsyncIterable<QueueBatch>;
   /** The store's connection is closed when `signal` is aborted. */
   readonly openStore?: (signal: AbortSignal) => Promise<PositionStore>;
+  /** Without the store, a restart would publish all entries again. The first batch of `read` then has only a position. */
+  readonly needsStore?: boolean;
 }
 
 /** What the node runs: an app's own source, or a built-in connector. */

@@ -12,6 +12,8 @@ export interface QueueSettings {
   readonly cluster: string;
   readonly source: string;
   readonly start: 'beginning' | 'now' | undefined;
+  /** Whether a restart would publish all entries again, unless the queue keeps the position. */
+  readonly needsStore: boolean;
   readonly deleteAfterMs: number | undefined;
   /** The names of this cluster's sources that read the same table, including this one. */
   readonly siblings: readonly string[];

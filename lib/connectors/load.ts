@@ -1,22 +1,28 @@
 /** The entry to the built-in connectors. Each offers the same `read` as an app's own source, and knows nothing of the node. */
-import type { NodeOptions } from '../config/options.js';
+import { type NodeOptions, OptionError } from '../config/options.js';
 import type { Connector, SourceOptions } from '../config/source.js';
 import { deleteAfterMsOf } from '../config/source-options.js';
 import { parseSourceUrl } from '../config/source-url.js';
 
-/** Loads only the connector that the options name. @throws OptionError if its client library is missing */
+/** Loads only the connector that the options name. @throws OptionError if its client library is missing, or it can keep no position */
 export async function loadConnector(
   options: Extract<SourceOptions, { url: string }>,
-  { cluster, messageSize, sources }: Pick<NodeOptions, 'cluster' | 'messageSize' | 'sources'>,
+  { cluster, data, messageSize, sources }: Pick<NodeOptions, 'cluster' | 'data' | 'messageSize' | 'sources'>,
   warn: (text: string) => void,
 ): Promise<Connector> {
   const { name: source, channel, start } = options;
   const siblings = sources.filter((other) => tableOf(other) === tableOf(options)).map(({ name }) => name);
   const deleteAfterMs = deleteAfterMsOf(options);
   const url = parseSourceUrl(options.url);
-  const settings = { url, channel, messageSize, cluster, source, start, deleteAfterMs, siblings, warn };
+  const needsStore = !data && start !== 'now';
+  const settings = { url, channel, messageSize, cluster, source, start, needsStore, deleteAfterMs, siblings, warn };
   if ('table' in options) return (await import('./postgres/postgres.js')).outboxConnector(options.table, settings);
   if ('stream' in options) return (await import('./redis/redis.js')).streamConnector(options.stream, settings);
+  if (needsStore)
+    throw new OptionError(
+      'sources',
+      `sources: ${source}: Kafka keeps no position, so a restart would publish the whole topic again; give the nodes a data directory (--data, or data in createNode), or set the source's start to "now"`,
+    );
   return (await import('./kafka/kafka.js')).topicConnector(options.topic, settings);
 }
 

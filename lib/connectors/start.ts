@@ -29,7 +29,8 @@ export async function firstPositionOf<P>(
 }
 
 /** What follows if the queue does not keep the position, for a warning. */
-export function riskWithoutPosition({ start }: QueueSettings): string {
+export function riskWithoutPosition({ start, needsStore }: QueueSettings): string {
+  if (needsStore) return 'the source waits, because a restart without a data directory would publish all entries again';
   const effect = start === 'now' ? 'skips what was added meanwhile' : 'publishes all entries again';
   return `a restart of all nodes without a data directory ${effect}`;
 }

@@ -29,7 +29,8 @@ export function historySince(moment: Moment, client: Client, channel: string): P
 }
 
 /**
- * Calls `listener` if the subscription may have missed messages. The position in a channel that has had no message names
+ * Calls `listener` if the subscription may have missed messages. A deletion counts, because its message may have been
+ * published while the client was offline, or skipped by a source. The position in a channel that has had no message names
  * nothing, so it causes no gap after the cluster has lost or forgotten the channel. Such a subscription asks after each
  * reconnect whether the nodes know the whole time since the last one.
  */
@@ -41,8 +42,11 @@ export function onMissed(subscription: Subscription, client: Client, listener: (
     if (page instanceof Error && page.retry) setTimeout(check, RETRY_MS, since);
     else if (page instanceof Error || page.gap) listener();
   };
-  subscription.on('gap', listener).on('subscribed', ({ position }) => {
-    if (subscribedAt && position === EMPTY_POSITION) void check(subscribedAt);
-    subscribedAt = nextMoment();
-  });
+  subscription
+    .on('gap', listener)
+    .on('deleted', listener)
+    .on('subscribed', ({ position }) => {
+      if (subscribedAt && position === EMPTY_POSITION) void check(subscribedAt);
+      subscribedAt = nextMoment();
+    });
 }

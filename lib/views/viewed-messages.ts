@@ -9,7 +9,7 @@ import { ignore } from './view.js';
 export interface MessagesOptions {
   /**
    * Load your data in this function. It is called once the hook has subscribed, and again whenever the hook has missed
-   * messages. An ordinary reconnect misses none.
+   * messages, or one was deleted. An ordinary reconnect misses none.
    */
   readonly onReset?: (() => void) | undefined;
 }

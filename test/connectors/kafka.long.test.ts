@@ -3,6 +3,7 @@ import { cp, rename, rm } from 'node:fs/promises';
 import { freePort } from '../../bench/harness/servers.js';
 import { KAFKA_PARTITIONS, QUEUES } from '../../bench/sources/queues.js';
 import type { SourceOptions } from '../../lib/index.js';
+import { Embedded } from './embedded.js';
 import { numbers, orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
 import { Relay } from './relay.js';
 
@@ -145,3 +146,10 @@ testWithServers('a log that was cut back and has grown past the position is read
 });
 
 testAsEverySource(queue);
+
+testWithServers('a topic needs a data directory, or start: now', async (t) => {
+  await t.throwsAsync(Embedded.start(t, await queue().create('unkept')), {
+    code: 'bad-option',
+    message: /unkept: .*give the nodes a data directory.*start to "now"/,
+  });
+});

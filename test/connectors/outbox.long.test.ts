@@ -112,21 +112,41 @@ testWithServers('the position is saved through PgBouncer, and again if its table
   t.deepEqual(await readUpTo(t, 2, source), [2]);
 });
 
-testWithServers('a source with a read-only role delivers, and logs the SQL for each missing grant', async (t) => {
+testWithServers('a source with a read-only role waits, and logs the SQL for each missing grant', async (t) => {
   await sql("create schema strict; grant usage on schema strict to public; create role strict login password 'x'");
   const url = queue().url.replace(/\/\/.*@/, '//strict:x@');
   const source = await create('strict.outbox', { name: 'strict', url, deleteAfter: '1s' });
   await sql('grant select on strict.outbox, strict.outbox_id_seq to strict');
   await write('strict.outbox', 1);
   const reader = await Embedded.start(t, source);
+  await statusWhen(reader.node, ({ state }) => state === 'waiting');
+  t.deepEqual((await reader.node.history('to:0')).messages, []);
+  await followAdvice(reader, /may not save the position, so the source waits.*; run: CREATE TABLE/);
   t.deepEqual(await reader.upTo(1), [1]);
-  await followAdvice(reader, /may not save the position.*deleteAfter deletes nothing; run: CREATE TABLE/);
   await followAdvice(reader, /run: GRANT DELETE/);
   await untilIds('strict.outbox', []);
   await sql('revoke update on strict.halod_positions from strict');
   await followAdvice(reader, /run: GRANT SELECT, INSERT, UPDATE/);
   await statusWhen(reader.node, ({ error }) => error === null);
   t.is(reader.warnings.length, 3);
+});
+
+testWithServers('a read-only role is enough with a data directory, or with start: now', async (t) => {
+  const source = await withRole('visited', await create('visited'));
+  await write('visited', 1);
+  t.deepEqual(await readUpTo(t, 1, source, onDisk(t, {})), [1]);
+  const reader = await Embedded.start(t, { ...source, start: 'now' } as SourceOptions);
+  await write('visited', 2);
+  t.deepEqual(await reader.upTo(2), [2]);
+});
+
+testWithServers('a quiet table is asked for its newest id, and its next row arrives', async (t) => {
+  const reader = await Embedded.start(t, await create('quiet'));
+  const isProbing = async () =>
+    (await sql("select from pg_stat_activity where query like '%;select max(id) from public.quiet'")).length > 0;
+  await eventually('the cheap query', PATIENCE_MS, isProbing);
+  await write('quiet', 1);
+  t.deepEqual(await reader.upTo(1), [1]);
 });
 
 testWithServers('a table that is truncated or created again during a restart is read from its beginning', async (t) => {

@@ -39,6 +39,7 @@ export function shareQueue<Q extends TestedQueue>(open: () => Promise<Q>): () =>
 
 export class Reading {
   readonly received: Order[] = [];
+  readonly deletedIds = new Set<string | null>();
   readonly #cluster: TortureCluster;
 
   /** `release`: the folder of the release that runs until `whileStopped`. */
@@ -53,7 +54,10 @@ export class Reading {
     const client = connect((await cluster.start('n1', [], release)).url);
     t.teardown(() => client.close());
     const reading = new Reading(cluster);
-    client.subscribe<Order>('to:0', { after: 'start' }).on('message', ({ data }) => reading.received.push(data));
+    client
+      .subscribe<Order>('to:0', { after: 'start' })
+      .on('message', ({ data }) => reading.received.push(data))
+      .on('deleted', ({ id }) => reading.deletedIds.add(id));
     await new Promise((resolve) => client.on('subscribed', resolve));
     return reading;
   }
@@ -190,6 +194,10 @@ export function testAsEverySource(queue: () => TestedQueue): void {
     t.deepEqual(await reading.upTo(4), [2, 4]);
     const letters = await reading.deadLetters('letters', 2);
     t.is(letters.length, 2);
+    t.deepEqual(
+      [...reading.deletedIds],
+      letters.map(({ id }) => id),
+    );
     for (const [i, letter] of letters.entries()) {
       t.like(letter, { reason: 'data is larger than 65536 bytes', truncated: true });
       t.regex(letter['text'] as string, new RegExp(`"n":${2 * i + 1},.*"text":"(a b, ){13000}`));

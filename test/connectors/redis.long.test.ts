@@ -8,6 +8,7 @@ import { QUEUES, RedisQueue } from '../../bench/sources/queues.js';
 import { startRedis } from '../../bench/sources/servers.js';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { Authority } from '../node/process/tls/certificates.js';
+import { Embedded } from './embedded.js';
 import {
   NO_HISTORY,
   numbers,
@@ -179,19 +180,27 @@ testWithServers('a URL may have the database as a parameter, a Unix socket, and 
     t.deepEqual(await (await Reading.start(t, { ...sourceAt(url, 'elsewhere'), name })).upTo(1), [1]);
 });
 
-testWithServers('a source with a read-only user delivers, and names the key that it needs', async (t) => {
-  await queue().send('ACL', 'SETUSER', 'reader', 'on', '>x', '~guarded', '+@all');
-  await queue().write('guarded', orders(1));
-  const reading = await Reading.start(t, sourceAt(`redis://reader:x@127.0.0.1:${queue().server.port}`, 'guarded'));
-  t.deepEqual(await reading.upTo(1), [1]);
-  const error = await reading.error(
-    /publishes all entries again.*HSET on the key halod:positions:\{guarded\}$/,
-    'running',
-  );
-  await queue().send('ACL', 'SETUSER', 'reader', `~${error.split(' ').at(-1)}`);
-  await reading.statusWhen((status) => status.error === null);
-  t.deepEqual(await queue().send('HKEYS', 'halod:positions:{guarded}'), ['default/guarded']);
-});
+testWithServers(
+  'a source with a read-only user delivers only with a data directory, and names the key that it needs',
+  async (t) => {
+    await queue().send('ACL', 'SETUSER', 'reader', 'on', '>x', '~guarded', '+@all');
+    await queue().write('guarded', orders(1));
+    const source = sourceAt(`redis://reader:x@127.0.0.1:${queue().server.port}`, 'guarded');
+    const inMemory = await Embedded.start(t, source);
+    await inMemory.error(/the source waits/);
+    t.deepEqual((await inMemory.node.history('to:0')).messages, []);
+    await inMemory.node.close();
+    const reading = await Reading.start(t, source);
+    t.deepEqual(await reading.upTo(1), [1]);
+    const error = await reading.error(
+      /publishes all entries again.*HSET on the key halod:positions:\{guarded\}$/,
+      'running',
+    );
+    await queue().send('ACL', 'SETUSER', 'reader', `~${error.split(' ').at(-1)}`);
+    await reading.statusWhen((status) => status.error === null);
+    t.deepEqual(await queue().send('HKEYS', 'halod:positions:{guarded}'), ['default/guarded']);
+  },
+);
 
 testWithServers('TLS sends the name of the server, and trusts the authority of the URL', async (t) => {
   const authority = await Authority.make(t);

@@ -214,6 +214,9 @@ testWithSite('members share a board and a chat, get mail if they do not read, an
   await ann.page.getByText('Issue 3').waitFor({ state: 'detached' });
   await scrollChatTo(bob.page, 'ann Old 1');
   await site.untilEqual(tabs);
+  // too large for a message
+  t.is(await site.call('ann', 'POST', `${PROJECT}/issues`, { title: 'x'.repeat(70_000) }), 200);
+  await site.untilEqual(tabs);
 
   // there is one mail until its message is read, and the author gets none
   const mailed = async (count: number): Promise<string[]> => {

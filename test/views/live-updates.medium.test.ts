@@ -217,13 +217,15 @@ test.serial('an async apply and a wrong key are named in the console', async (t)
   t.regex(String(warn.mock.calls[0]!.arguments), /no query with the whole key \["typo"\]/);
 });
 
-test.serial('a message without data makes a query with apply fetch again', async (t) => {
+test.serial('the deletion of a message that a page never got makes it load again', async (t) => {
   const app = await startApp(t);
-  showInReact(t, app)(h(List, { app }));
+  let resets = 0;
+  showInReact(t, app)([h(List, { app, key: 1 }), h(Store, { onReset: () => resets++, key: 2 })]);
   await app.shows('connected 1');
   app.lists['a']!.push('large');
-  await app.node.publish('a', null);
+  await app.node.deleteMessage('a', 'skipped');
   await app.shows('connected 1,large');
+  t.is(resets, 2);
 });
 
 /** Each shows the list `a`, and returns a function that changes its query and its channel to `b`. */

@@ -224,6 +224,15 @@ groups:
           description: >-
             Read them in the channel #failed:{{ $labels.group }}. Fix the handler, and run halod groups retry {{ $labels.group }}.
 
+      - alert: HalodSourceStopped
+        expr: halod_source_running == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The source {{ $labels.source }} publishes nothing"
+          description: >-
+            Run halod status, which shows the source's error. Its entries wait, and none is skipped.
+
       - alert: HalodDiskHung
         expr: halod_disk_sync_seconds > 10
         for: 1m

@@ -41,16 +41,16 @@ export class OutboxStore implements PositionStore {
     return this.#saveCaveat ?? this.#deleteCaveat;
   }
 
-  async save(given: unknown): Promise<void> {
+  async save(given: unknown): Promise<boolean> {
     const position = given as SavedPosition;
     // the cluster's position is of another table if the option has changed
-    if (position.table !== this.#outbox.name) return;
+    if (position.table !== this.#outbox.name) return true;
     const { cluster, source, deleteAfterMs } = this.#settings;
     const { readers, nowMs, access } = await this.#positions.read();
     if (access === 'missing' || access === 'forbidden') {
       const deletion = deleteAfterMs === undefined ? '' : ', and deleteAfter deletes nothing';
       this.#saveCaveat = `the role may not save the position, so ${riskWithoutPosition(this.#settings)}${deletion}; run: ${this.#positions.sqlToAllow(access)}`;
-      return;
+      return false;
     }
     if (access === 'creatable') await this.#positions.create();
     const stored = findReader(readers, this.#settings);
@@ -62,6 +62,7 @@ export class OutboxStore implements PositionStore {
       (stored!.readTimes === null) === (readTimes === null);
     const xmin = isStored ? stored!.xmin : await this.#positions.write({ cluster, source, position, readTimes });
     this.#last = { position, xmin };
+    return true;
   }
 
   async deleteDue(): Promise<boolean> {

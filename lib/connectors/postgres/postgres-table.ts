@@ -109,6 +109,7 @@ const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*"?)| /g;
 const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
 const NO_FIELDS = {};
 const FACT_COLUMNS = 4;
+const HASH_COLUMNS = 3;
 /** An array may name thousands of channels, so a page of such rows is smaller. */
 const ARRAY_ROWS_MAX = 64;
 const LOCK_NOT_AVAILABLE = '55P03';
@@ -136,6 +137,9 @@ export class OutboxTable {
   readonly #isJsonb: boolean;
   readonly #literals: { readonly table: string; readonly sequence: string };
   readonly #jsonSql: string;
+  /** Longer data is cut. */
+  readonly #lengthMax: number;
+  readonly #placeholders: readonly string[];
   readonly #fieldsSql: readonly string[];
   readonly #hashesSql: string;
 
@@ -174,7 +178,9 @@ export class OutboxTable {
     this.#isJsonb = facts.is_jsonb;
     this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
     // the text of jsonb has a space after each comma and colon, so it may be half again as long as what the app wrote
-    this.#jsonSql = `coalesce(left(data::text, ${2 * messageSize}), 'null')`;
+    this.#lengthMax = 2 * messageSize;
+    this.#jsonSql = `coalesce(left(data::text, ${this.#lengthMax}), 'null')`;
+    this.#placeholders = fields;
     this.#lifeSql = `concat(pg_relation_filenode(${this.#literals.sequence}), ' ', extract(epoch from pg_postmaster_start_time()))`;
     this.#jsonFields = this.fields.filter((field) => [...facts.array_columns, ...facts.json_columns].includes(field));
     this.pageSizeMax = this.#jsonFields.length > 0 ? ARRAY_ROWS_MAX : Number.POSITIVE_INFINITY;
@@ -215,8 +221,14 @@ export class OutboxTable {
         `row-level security hides rows of ${this.name}; give the role BYPASSRLS, or a policy FOR SELECT USING (true)`,
       );
     const [id, xmin] = top?.split(' ') ?? [];
+    const read: OutboxRow[] = [];
+    for (const values of firstId === null ? [] : rows) {
+      const row = this.#rowOf(values.slice(FACT_COLUMNS), unreadable);
+      const isCut = (values[FACT_COLUMNS + HASH_COLUMNS + 1]?.length ?? 0) >= this.#lengthMax;
+      read.push(isCut ? await this.#withFieldsOfData(row) : row);
+    }
     return {
-      rows: firstId === null ? [] : rows.map((row) => this.#rowOf(row.slice(FACT_COLUMNS), unreadable)),
+      rows: read,
       life: life!,
       newestId: BigInt(newestId!),
       top: id === undefined ? undefined : { id, xmin: xmin! },
@@ -344,6 +356,23 @@ export class OutboxTable {
     if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
       row.json = row.json.replace(STRING_OR_SPACE, '$1');
     return row;
+  }
+
+  /** Data that was cut cannot be parsed, so the server looks up the fields of it that name the row's channels. */
+  async #withFieldsOfData(row: OutboxRow): Promise<OutboxRow> {
+    const names = this.#placeholders.filter((name) => !Object.hasOwn(row.fields, name) || row.fields[name] === null);
+    if (names.length === 0) return row;
+    try {
+      const found = await this.#queryValue(`
+        select json_object_agg(field.key, field.value) from ${this.name} t, json_each(t.data::text::json) field
+        where t.id = ${BigInt(row.id)} and field.key in (${names.map((name) => this.#connection.literal(name))})
+          and length(field.value::text) <= ${this.#lengthMax}`);
+      return { ...row, fields: { ...row.fields, ...(parseWithoutRounding(found ?? '{}') as object) } };
+    } catch (error) {
+      // the data is not a JSON object
+      if (isDataException(error)) return row;
+      throw error;
+    }
   }
 
   #fieldOf(field: string, text: string | null): unknown {

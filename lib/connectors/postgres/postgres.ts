@@ -37,6 +37,9 @@ interface Sweep {
 }
 
 const POLL_INTERVAL_MS = 15;
+/** After `QUIET_MS` without a row, the table is polled less often. */
+const QUIET_POLL_INTERVAL_MS = 50;
+const QUIET_MS = 1_000;
 /** With this many gaps, reading waits until some are closed. 300 gaps of the longest ids take 14 KB of the position. */
 const GAPS_MAX = 300;
 /** A row with an explicit id leaves a gap that the sequence has yet to fill. This many of the widest such gaps stay open. */
@@ -92,9 +95,10 @@ export async function outboxConnector(table: string, settings: QueueSettings): P
       const reader = new OutboxReader(outbox, position, pageSize, fieldCheck, isCleanedUp);
       for (let batch = await reader.next(); batch !== null; batch = await reader.next()) {
         yield batch;
-        if (!reader.hasMore) await delay(POLL_INTERVAL_MS, undefined, { signal });
+        await reader.waitForRows(signal);
       }
     },
+    needsStore: settings.needsStore,
     async openStore(signal) {
       const { outbox, positions } = await connect(signal);
       return new OutboxStore(outbox, positions, settings);
@@ -157,6 +161,8 @@ class OutboxReader {
   #nextSweepAt = 0;
   #nextTableCheckAt = 0;
   #hasMore = false;
+  #newestId = 0n;
+  #lastRowAt = performance.now();
 
   constructor(
     table: OutboxTable,
@@ -172,8 +178,16 @@ class OutboxReader {
     this.#fieldCheck = fieldCheck;
   }
 
-  get hasMore(): boolean {
-    return this.#hasMore;
+  /** A quiet table without gaps can only get rows with higher ids, which a much cheaper query than a read shows. */
+  async waitForRows(signal: AbortSignal): Promise<void> {
+    if (this.#hasMore) return;
+    if (performance.now() - this.#lastRowAt < QUIET_MS) return delay(POLL_INTERVAL_MS, undefined, { signal });
+    do await delay(QUIET_POLL_INTERVAL_MS, undefined, { signal });
+    while (
+      this.#position.gaps.length === 0 &&
+      performance.now() < this.#nextTableCheckAt &&
+      (await this.#table.newestId()) === this.#newestId
+    );
   }
 
   /** Null if the table must be opened again, because a pooler has changed the server or the table was replaced. */
@@ -187,6 +201,8 @@ class OutboxReader {
     await this.#checkTable(page.newestId);
     const caveat = this.#caveat;
     this.#hasMore = false;
+    this.#newestId = page.newestId;
+    if (page.rows.length > 0) this.#lastRowAt = performance.now();
     // only its rows will show whether an empty table is a new one, or is being restored
     if (page.newestId === 0n && before.last !== '0' && before.life !== life) return { entries: [], lag: 0, caveat };
     const forkReport = await this.#checkHistory({ ...page, life }, this.#firstServer.origin);

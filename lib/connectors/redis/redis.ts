@@ -81,6 +81,7 @@ export async function streamConnector(stream: string, settings: QueueSettings): 
         await reader.waitForEntries();
       }
     },
+    needsStore: settings.needsStore,
     async openStore(signal) {
       return new StreamStore(await connect(signal), stream, settings);
     },

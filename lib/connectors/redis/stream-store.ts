@@ -33,11 +33,12 @@ export class StreamStore implements PositionStore {
     return typeof text === 'string' ? JSON.parse(text) : undefined;
   }
 
-  async save(position: unknown): Promise<void> {
+  async save(position: unknown): Promise<boolean> {
     // the cluster's position is of another stream if the option has changed
-    if ((position as { stream?: string }).stream !== this.#stream) return;
+    if ((position as { stream?: string }).stream !== this.#stream) return true;
     const text = JSON.stringify(position);
     if ((await this.#send('HGET')) !== text && this.#caveat === undefined) await this.#send('HSET', text);
+    return this.#caveat === undefined;
   }
 
   async #send(command: string, ...values: string[]): Promise<unknown> {

@@ -21,7 +21,7 @@ export interface LiveUpdatesOptions<Key = readonly unknown[], T = unknown> {
   /**
    * Returns the query's data with the message's change, and leaves its argument as it is. The data may already include
    * that change, so replace a row instead of appending it. If this function is missing or returns `undefined`, the query
-   * is fetched again. So it is for a message whose data is `null`, which this function does not get.
+   * is fetched again.
    */
   readonly apply?: ((data: DataOfKey<Key>, message: Message<T>) => DataOfKey<Key> | undefined) | undefined;
 }
@@ -87,9 +87,7 @@ export class LiveQuery implements MessageTarget {
   attach(subscription: Subscription, client: Client): void {
     subscription
       .once('subscribed', () => void this.#lookBack(client, subscription.channel))
-      .on('message', (message) => this.#onMessage(message))
-      // the deleted messages may be among those that were published while the client was offline
-      .on('deleted', () => this.#onMissed());
+      .on('message', (message) => this.#onMessage(message));
     onMissed(subscription, client, () => this.#onMissed());
   }
 
@@ -189,7 +187,7 @@ export class LiveQuery implements MessageTarget {
 
   #tryToApply(data: unknown, message: Message): unknown {
     try {
-      const changed = message.data === null ? undefined : this.#apply(data, message);
+      const changed = this.#apply(data, message);
       if (typeof (changed as Promise<unknown> | undefined)?.then === 'function')
         throw new TypeError('apply must return the data, and not a promise');
       return changed;

@@ -34,7 +34,7 @@ export interface Checkpoint extends SourceProgress {
 }
 
 /** `json` is null if the data has a key of its own, because it is too large for the checkpoint, or goes to too many channels. */
-type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
+type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null, isDeletion?: 1];
 
 /** Enough for the position in a PostgreSQL outbox, which may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
@@ -59,10 +59,11 @@ export class Replaced extends Error {}
 export function storedBytesOf(messages: readonly SourceMessage[], large?: string): number {
   let bytes = 0;
   let dataBytes = 0;
-  for (const [i, { channel, id, json }] of messages.entries()) {
+  for (const [i, { channel, id, json, isDeletion }] of messages.entries()) {
     // the messages of one entry have the same data, which is measured once
     if (json !== messages[i - 1]?.json) dataBytes = Buffer.byteLength(JSON.stringify(json === large ? null : json));
-    bytes += Buffer.byteLength(JSON.stringify([channel, id, Number.MAX_SAFE_INTEGER])) + dataBytes + 2;
+    bytes +=
+      Buffer.byteLength(JSON.stringify([channel, id, Number.MAX_SAFE_INTEGER])) + dataBytes + (isDeletion ? 4 : 2);
   }
   return bytes;
 }
@@ -119,7 +120,13 @@ export class Checkpoints {
     if (messages.some(([, , , json]) => json === null)) await this.#saveLarge(large);
     return {
       ...stored,
-      messages: messages.map(([channel, id, seq, json]) => ({ channel, id, seq, json: json ?? large })),
+      messages: messages.map(([channel, id, seq, json, flag]) => ({
+        channel,
+        id,
+        seq,
+        json: json ?? large,
+        isDeletion: flag === 1,
+      })),
     };
   }
 
@@ -135,7 +142,8 @@ export class Checkpoints {
       throw new Error(`the position is larger than ${POSITION_BYTES_MAX} bytes`);
     if (this.bytesOf(messages) > INLINE_BYTES_MAX) await this.#saveLarge(messages[0]!.json);
     const stored = messages.map(
-      ({ channel, id, seq, json }): StoredMessage => [channel, id, seq, json === this.#large ? null : json],
+      ({ channel, id, seq, json, isDeletion }): StoredMessage =>
+        isDeletion ? [channel, id, seq, json, 1] : [channel, id, seq, json === this.#large ? null : json],
     );
     await this.#write(KEY.checkpoint + this.#term, JSON.stringify({ ...checkpoint, messages: stored }));
     this.#last = checkpoint;

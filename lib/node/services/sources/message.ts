@@ -10,6 +10,8 @@ export interface SourceMessage {
   readonly channel: string;
   readonly id: string;
   readonly json: string;
+  /** In place of the message with this id, the channel gets its deletion, by which readers know that they lack it. */
+  readonly isDeletion?: boolean | undefined;
 }
 
 export function deadLetterChannelOfSource(name: string): string {
@@ -23,7 +25,25 @@ export function messagesOf(
   entry: SourceEntry,
   messageSize: number,
 ): SourceMessage[] {
-  const json = readJson(entry.json, messageSize);
+  return addressed(sourceName, template, entry, readJson(entry.json, messageSize));
+}
+
+/** What the channels of a skipped entry get. @throws Error if the entry names no valid channels */
+export function deletionsOf(sourceName: string, template: Template, entry: SourceEntry): SourceMessage[] {
+  let json = 'null';
+  try {
+    json = readJson(entry.json, Number.POSITIVE_INFINITY);
+  } catch {
+    // the entry's other fields may name its channels
+  }
+  return addressed(sourceName, template, entry, json).map((message) => ({
+    ...message,
+    json: 'null',
+    isDeletion: true,
+  }));
+}
+
+function addressed(sourceName: string, template: Template, entry: SourceEntry, json: string): SourceMessage[] {
   const channels = fillTemplate(template, entry, json);
   for (const channel of channels) {
     checkChannel(channel);

@@ -2,6 +2,7 @@
  * Publishes the messages of a checkpoint. They are numbered within each channel, so the owner stores each one once and
  * in order, however often it is sent, and whether or not the history still holds it ("Publishers in order" in docs/design/channels.md).
  */
+import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ERRORS } from '../../../base/errors.js';
 import { ceilingMs } from '../../../base/retry.js';
@@ -55,10 +56,10 @@ export class NumberedPublisher {
       this.#nameExpiresAt = now + NAME_LIFETIME_MS;
       this.#lastSeqs = new Map();
     }
-    const numbered = messages.map(({ channel, id, json }) => {
+    const numbered = messages.map(({ channel, id, json, isDeletion }) => {
       const seq = (this.#lastSeqs.get(channel) ?? 0) + 1;
       this.#lastSeqs.set(channel, seq);
-      return { channel, id, json, seq };
+      return { channel, id, json, isDeletion, seq };
     });
     return { publisher: this.#name, messages: numbered };
   }
@@ -111,11 +112,14 @@ export class NumberedPublisher {
 
   #send(publisher: string, messages: readonly NumberedMessage[], firstTriedAt: number): Promise<AppendResult[]> {
     return Promise.all(
-      messages.map(({ channel, id, seq, json }) =>
-        this.#context.ownPublishes.run(json.length, () =>
-          append(this.#context, { channel, user: '', explicitId: id, publisher, seq, data: json }, firstTriedAt),
-        ),
-      ),
+      messages.map(({ channel, id, seq, json, isDeletion }) => {
+        const content = isDeletion
+          ? { explicitId: hash('sha256', id, 'base64url'), data: JSON.stringify(id), kind: 'deletion' as const }
+          : { explicitId: id, data: json };
+        return this.#context.ownPublishes.run(json.length, () =>
+          append(this.#context, { channel, user: '', publisher, seq, ...content }, firstTriedAt),
+        );
+      }),
     );
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Keeps a copy of a source's position in the queue itself, from which a cluster continues if it has lost its checkpoints. The copy
- * is written after the entries are published, so it may be behind, but is never ahead. Publishing never waits for it.
+ * is written after the entries are published, so it may be behind, but is never ahead.
  */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -27,6 +27,7 @@ export class PositionKeeper {
   #connection: { readonly store: Promise<PositionStore>; readonly closer: AbortController } | undefined;
   #position: unknown;
   #saved: unknown;
+  #hasSaved = false;
   #isFinishing = false;
   #failures = 0;
   #caveat: string | undefined;
@@ -39,6 +40,11 @@ export class PositionKeeper {
   /** Why the position is not saved, or entries are not deleted. */
   get caveat(): string | undefined {
     return this.#caveat;
+  }
+
+  /** Whether the queue has accepted a position in this run. */
+  get hasSaved(): boolean {
+    return this.#hasSaved;
   }
 
   /** All entries up to `position` are published. */
@@ -88,7 +94,7 @@ export class PositionKeeper {
     try {
       const store = await this.#connect();
       const position = this.#position;
-      await store.save(position);
+      if (await store.save(position)) this.#hasSaved = true;
       this.#saved = position;
       const hasMore = !this.#isFinishing && (await store.deleteDue?.()) === true;
       this.#failures = 0;

@@ -6,7 +6,7 @@ import type { QueueBatch, Source, SourceEntry } from '../../../config/source.js'
 import { type Template, templateOf } from '../../../config/source-fields.js';
 import { checkChannelsFit, MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
 import type { DeadLetters } from './dead-letters.js';
-import { messagesOf, type SourceMessage } from './message.js';
+import { deletionsOf, messagesOf, type SourceMessage } from './message.js';
 
 /** What was read. `lost`: the source reports missing entries. `moved`: only the position has advanced. */
 export type Item = {
@@ -15,7 +15,7 @@ export type Item = {
   readonly bytes: number;
 } & (
   | { readonly type: 'entry'; readonly messages: readonly SourceMessage[] }
-  | { readonly type: 'skipped'; readonly id: string; readonly why: string; readonly letter: SourceMessage }
+  | { readonly type: 'skipped'; readonly id: string; readonly why: string; readonly messages: readonly SourceMessage[] }
   | { readonly type: 'lost'; readonly text: string }
   | { readonly type: 'moved' }
 );
@@ -99,7 +99,7 @@ export class ReadAhead {
   }
 
   /** Takes as many items as fit into a checkpoint, but at least one. Returns an empty list if none arrives within `timeoutMs`. */
-  async take(timeoutMs: number): Promise<Item[]> {
+  async take(timeoutMs: number, countMax = Number.POSITIVE_INFINITY): Promise<Item[]> {
     if (this.#items.length === 0) {
       const timer = setTimeout(() => this.#changes.emit('added'), timeoutMs);
       await once(this.#changes, 'added', { signal: this.#signal }).finally(() => clearTimeout(timer));
@@ -107,7 +107,7 @@ export class ReadAhead {
     let count = 0;
     let bytes = 0;
     for (const item of this.#items) {
-      if (count > 0 && bytes + item.bytes > MESSAGES_BYTES_MAX) break;
+      if (count === countMax || (count > 0 && bytes + item.bytes > MESSAGES_BYTES_MAX)) break;
       count++;
       bytes += item.bytes;
     }
@@ -143,8 +143,19 @@ export class ReadAhead {
     } catch (error) {
       const id = `${this.#source.name}:${entry.id}`;
       const why = (error as Error).message;
-      const letter = this.#deadLetters.ofEntry(entry, why);
-      return { type: 'skipped', id, why, letter, after: entry, bytes: storedBytesOf([letter]) };
+      const messages = this.#withDeletions(this.#deadLetters.ofEntry(entry, why), entry);
+      return { type: 'skipped', id, why, messages, after: entry, bytes: storedBytesOf(messages) };
+    }
+  }
+
+  #withDeletions(letter: SourceMessage, entry: SourceEntry): SourceMessage[] {
+    try {
+      const messages = [letter, ...deletionsOf(this.#source.name, this.#template, entry)];
+      checkChannelsFit(messages);
+      return messages;
+    } catch {
+      // the channels are the reason for the letter
+      return [letter];
     }
   }
 

@@ -18,6 +18,7 @@ import type { SourceStatus } from './status.js';
 
 /** After this time without entries, a checkpoint records that the last batch is complete. */
 const IDLE_MS = 250;
+const FIRST_SAVE_CHECK_MS = 20;
 const STATUS_INTERVAL_MS = 500;
 /** A stop waits this long for the last position to be saved in the queue. */
 const LAST_SAVE_MS = 3_000;
@@ -44,6 +45,7 @@ export class SourceRun {
   readonly #publisher: NumberedPublisher;
   /** Undefined if the queue keeps no position. */
   readonly #keeper: PositionKeeper | undefined;
+  readonly #needsStore: boolean;
   /** Resolves once the keeper has saved its last position. */
   #keeping: Promise<void> | undefined;
   #publishing: Promise<void> | undefined;
@@ -58,6 +60,7 @@ export class SourceRun {
     this.#context = context;
     this.#name = source.name;
     this.#listener = listener;
+    this.#needsStore = source.needsStore === true;
     this.#checkpoints = new Checkpoints(context, source.name);
     const { messageSize } = context.options;
     this.#deadLetters = new DeadLetters(source, messageSize, (why) => listener.describe(why));
@@ -134,6 +137,7 @@ export class SourceRun {
 
   async #keepPublishing(first: Checkpoint): Promise<never> {
     await this.#publishBatch(first);
+    if (this.#needsStore) await this.#awaitFirstSave(this.#keeper!);
     for (let isLastCheckpointEmpty = false; ;) {
       const items = await this.#reader.take(IDLE_MS);
       if (items.length === 0 && isLastCheckpointEmpty) continue;
@@ -142,6 +146,19 @@ export class SourceRun {
       await this.#publishBatch(this.#checkpointOf(messages));
       isLastCheckpointEmpty = messages.length === 0;
     }
+  }
+
+  /** No entry is read into a batch until the queue has shown that it keeps the position. */
+  async #awaitFirstSave(keeper: PositionKeeper): Promise<void> {
+    while (this.#progress.position === undefined) {
+      const items = await this.#reader.take(IDLE_MS, 1);
+      if (items.length > 0) await this.#publishBatch(this.#checkpointOf(this.#advance(items)));
+    }
+    while (!keeper.hasSaved) {
+      this.#waitingReason = keeper.caveat ?? null;
+      await delay(FIRST_SAVE_CHECK_MS, undefined, { signal: this.#stopped.signal });
+    }
+    this.#waitingReason = null;
   }
 
   /** If no node stays, none could finish a batch, and the queue's copy of the position would be left behind it. */
@@ -155,11 +172,9 @@ export class SourceRun {
   #advance(items: readonly Item[]): SourceMessage[] {
     const messages: SourceMessage[] = [];
     for (const item of items) {
-      if (item.type === 'entry') for (const message of item.messages) messages.push(message);
-      else if (item.type === 'skipped') {
-        messages.push(item.letter);
-        this.#onSkipped(item.id, item.why);
-      } else if (item.type === 'lost') this.#onLost(item.text);
+      if ('messages' in item) for (const message of item.messages) messages.push(message);
+      if (item.type === 'skipped') this.#onSkipped(item.id, item.why);
+      else if (item.type === 'lost') this.#onLost(item.text);
     }
     if (items.length > 0) this.#progress = { ...this.#progress, position: items.at(-1)!.after.position };
     return messages;

@@ -1,5 +1,6 @@
 /** What becomes of the entries that a source cannot publish. */
 import test from 'ava';
+import { connect } from '../../../../lib/client/index.js';
 import type { Node, SourceOptions } from '../../../../lib/index.js';
 import { startCluster, startNode, until } from '../../running.js';
 import { collect, List, numbers, onDisk, statusWhen, warningsOf } from './list.js';
@@ -49,6 +50,44 @@ test('a dead letter has the id, the reason and the original of an invalid or ref
   ]);
   t.like(letters[4], { id: 'list:5', channel: 'over', text: '{"to":"over"}', ...whole });
   t.regex(letters[4]!.reason, /ended/);
+});
+
+test('the channels of a skipped entry get the deletion of its id, in its place', async (t) => {
+  const list = new List();
+  const node = await startNode(t, { sources: [list.source('{to}')] });
+  warningsOf(node);
+  const client = connect(node.url);
+  t.teardown(() => client.close());
+  const events: Record<string, unknown[]> = { a: [], b: [] };
+  for (const [channel, seen] of Object.entries(events))
+    client
+      .subscribe(channel, { after: 'start' })
+      .on('message', ({ id }) => seen.push(id))
+      .on('deleted', ({ id }) => seen.push(`no ${id}`));
+  const to = ['a', 'b'];
+  list.add({ to }, { to, text: 'x'.repeat(70_000) }, { to: 'b', text: 'x'.repeat(2_000_000) }, { to });
+  await until(() => Object.values(events).every((seen) => seen.includes('list:4')));
+  t.deepEqual(events, { a: ['list:1', 'no list:2', 'list:4'], b: ['list:1', 'no list:2', 'no list:3', 'list:4'] });
+  t.like(await node.history('a', { after: 'start' }), { messages: { length: 2 }, deleted: [{ id: 'list:2' }] });
+});
+
+test('a deletion that is in the last checkpoint is finished after a restart', async (t) => {
+  const list = new List();
+  const options = onDisk(t, { sources: [list.source()] });
+  const first = await startNode(t, options);
+  warningsOf(first);
+  const publish = first.core.publish.bind(first.core);
+  let isStalled = false;
+  first.core.publish = (request, now) => {
+    if (request.kind === 'deletion') isStalled = true;
+    else publish(request, now);
+  };
+  list.entries.push('not JSON');
+  await until(() => isStalled);
+  await first.close({ drain: false });
+  const second = await startNode(t, options);
+  await statusWhen(second, ({ lag }) => lag === 0);
+  t.like(await second.history('out', { after: 'start' }), { messages: { length: 0 }, deleted: [{ id: 'list:1' }] });
 });
 
 for (const messageSize of [65_536, 1_000_000]) {
