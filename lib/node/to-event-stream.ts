@@ -3,6 +3,7 @@ import type { HalodError } from '../base/errors.js';
 import type { StartOptions } from '../wire/queries.js';
 import { SSE_HEADERS } from './entrances/http/event-source.js';
 import type { Node } from './node.js';
+import { lastEventIdOf } from './process/net/target.js';
 
 /** Without `no-transform`, a middleware that compresses would hold the events back. */
 const HEADERS = { ...SSE_HEADERS, 'cache-control': 'no-store, no-transform' };
@@ -24,7 +25,7 @@ export function toEventStream(
   request: Request,
   options: Omit<StartOptions, 'state'> = {},
 ): Response {
-  const after = request.headers.get('last-event-id');
+  const after = lastEventIdOf(request.headers.get('last-event-id'), new URL(request.url).searchParams);
   const signals = [request.signal, node.openStreams.eventStreamsSignal, ...(options.signal ? [options.signal] : [])];
   try {
     return new Response(node.eventStream(channel, after ? { after } : options, signals), { headers: HEADERS });

@@ -42,6 +42,18 @@ function readerOf(node: Node): (wanted: string) => Promise<string> {
   };
 }
 
+test.serial('both routes resume from the parameter that a polyfill sends for Last-Event-ID', async (t) => {
+  const node = await startNode(t);
+  const { position } = await node.publish('a', 1);
+  await node.publish('a', 2);
+  for (const url of [`${await serveRoute(t, node)}/a?`, `${node.url}/v1/subscribe?channel=a&after=start&`]) {
+    const resumed = `${url}lastEventId=${encodeURIComponent(position)}`;
+    const stream = await TestStream.open(t, resumed, { accept: 'text/event-stream' });
+    await until(() => stream.messages.length > 0);
+    t.is(stream.messages[0]!.data.data, 2);
+  }
+});
+
 test.serial("sends the same events as halod's own route, and no text can forge one", async (t) => {
   const node = await startNode(t);
   const stream = await subscribed(t, `${await serveRoute(t, node)}/a`);

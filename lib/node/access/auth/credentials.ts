@@ -1,7 +1,7 @@
 /** Finds the credentials in the headers and the query of a request. */
 import type { IncomingMessage } from 'node:http';
 import { isStartWord } from '../../../wire/position/after.js';
-import { wholeNumber } from '../../process/net/target.js';
+import { lastEventIdOf, wholeNumber } from '../../process/net/target.js';
 import type { Credentials } from './authenticator.js';
 
 /** A client that first connected earlier than this counts as one day old. */
@@ -17,7 +17,7 @@ const RESUMED_AGE_MS = 5_000;
 export function credentialsFrom(request: Pick<IncomingMessage, 'headers'>, query: URLSearchParams): Credentials {
   // the console sends `halod-authorization` behind a proxy that needs `authorization` for its own login
   const bearer = bearerOf(String(request.headers['halod-authorization'] ?? request.headers.authorization ?? ''));
-  const after = String(request.headers['last-event-id'] ?? query.get('after') ?? '');
+  const after = lastEventIdOf(request.headers['last-event-id'], query) || (query.get('after') ?? '');
   const isResuming = after !== '' && !isStartWord(after);
   const clientAgeMs = wholeNumber(query, 'age', AGE_MS_MAX) ?? (isResuming ? RESUMED_AGE_MS : 0);
   return {

@@ -11,7 +11,7 @@ import type { After } from '../../../wire/messages.js';
 import { checkChannel } from '../../../wire/names.js';
 import { startWithLast } from '../../../wire/position/after.js';
 import type { Quota } from '../../access/limits/quota.js';
-import { decoded, wholeNumber } from '../../process/net/target.js';
+import { decoded, lastEventIdOf, wholeNumber } from '../../process/net/target.js';
 
 const OPEN_BRACE = 0x7b;
 
@@ -62,7 +62,7 @@ export function afterFrom(query: URLSearchParams): After | undefined {
 
 /** Where a stream starts. EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL. */
 export function streamStartFrom({ headers }: IncomingMessage, query: URLSearchParams): After {
-  return String(headers['last-event-id'] ?? '') || (afterFrom(query) ?? 'now');
+  return lastEventIdOf(headers['last-event-id'], query) || (afterFrom(query) ?? 'now');
 }
 
 /**

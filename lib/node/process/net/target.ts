@@ -1,4 +1,5 @@
 /** Reads the target of an HTTP request: its path and its query. */
+import type { IncomingHttpHeaders } from 'node:http';
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 
@@ -43,4 +44,9 @@ export function wholeNumber(query: URLSearchParams, name: string, max: number): 
   if (text === null) return undefined;
   if (!/^\d{1,9}$/.test(text)) throw new HalodError('bad-request', `${name} must be a whole number`);
   return Math.min(Number(text), max);
+}
+
+/** The position from which an EventSource resumes, or ''. Its polyfills send the header `Last-Event-ID` as a parameter. */
+export function lastEventIdOf(header: IncomingHttpHeaders[string] | null, query: URLSearchParams): string {
+  return String(header || query.get('lastEventId') || '');
 }
