@@ -31,11 +31,16 @@ export function fieldsIn(channel: string): string[] {
 }
 
 /**
- * The distinct channels of the entry: one, or one for each element if a field is an array. `json` comes from `readJson`.
+ * The distinct channels of the entry: one, or one for each element if a field is an array. `json` is the entry's data as text.
  * @throws Error if a field is missing or unusable
  */
-export function fillTemplate(template: Template, entry: SourceEntry, json: string): string[] {
-  const values = template.map((part, i) => (i % 2 === 0 ? part : fieldOf(part, entry, json)));
+export function fillTemplate(
+  template: Template,
+  entry: SourceEntry,
+  json: string,
+  { skipsBadElements = false } = {},
+): string[] {
+  const values = template.map((part, i) => (i % 2 === 0 ? part : fieldOf(part, entry, json, skipsBadElements)));
   const [array, otherArray] = new Set(template.filter((_, i) => Array.isArray(values[i])));
   if (array === undefined) return [values.join('')];
   if (otherArray !== undefined)
@@ -73,10 +78,12 @@ export function parseWithoutRounding(json: string): unknown {
   return JSON.parse(replaceTokens(json, (token) => (isExact(token) ? token : `"${token}"`)));
 }
 
-function fieldOf(name: string, { fields }: SourceEntry, json: string): string | string[] {
+function fieldOf(name: string, { fields }: SourceEntry, json: string, skipsBadElements: boolean): string | string[] {
   const value = ownValue(fields, name) ?? fieldOfJson(name, json);
   if (isMissing(value)) throw new Error(`it has no field ${name}`);
   if (!Array.isArray(value)) return textOf(value, `its field ${name}`);
+  if (skipsBadElements)
+    return value.filter((element) => !isMissing(element) && typeof element !== 'object').map(String);
   if (value.some(isMissing)) throw new Error(`an element of its field ${name} is null or empty`);
   return value.map((element) => textOf(element, `an element of its field ${name}`));
 }

@@ -25,33 +25,36 @@ export function messagesOf(
   entry: SourceEntry,
   messageSize: number,
 ): SourceMessage[] {
-  return addressed(sourceName, template, entry, readJson(entry.json, messageSize));
-}
-
-/** What the channels of a skipped entry get. @throws Error if the entry names no valid channels */
-export function deletionsOf(sourceName: string, template: Template, entry: SourceEntry): SourceMessage[] {
-  let json = 'null';
-  try {
-    json = readJson(entry.json, Number.POSITIVE_INFINITY);
-  } catch {
-    // the entry's other fields may name its channels
-  }
-  return addressed(sourceName, template, entry, json).map((message) => ({
-    ...message,
-    json: 'null',
-    isDeletion: true,
-  }));
-}
-
-function addressed(sourceName: string, template: Template, entry: SourceEntry, json: string): SourceMessage[] {
+  const json = readJson(entry.json, messageSize);
   const channels = fillTemplate(template, entry, json);
-  for (const channel of channels) {
-    checkChannel(channel);
-    if (isOfSource(channel) || channel === deadLetterChannelOfSource(sourceName))
-      throw new Error(`the channel ${channel} is reserved`);
-  }
+  for (const channel of channels) checkDestination(sourceName, channel);
+  const id = idOf(sourceName, entry);
+  return channels.map((channel) => ({ channel, id, json }));
+}
+
+/** What the valid channels of a skipped entry get, whatever else is wrong with it. @throws Error if it has no id, or lacks a field */
+export function deletionsOf(sourceName: string, template: Template, entry: SourceEntry): SourceMessage[] {
+  const id = idOf(sourceName, entry);
+  const json = entry.json instanceof Uint8Array ? new TextDecoder().decode(entry.json) : entry.json;
+  return fillTemplate(template, entry, json, { skipsBadElements: true }).flatMap((channel) => {
+    try {
+      checkDestination(sourceName, channel);
+      return { channel, id, json: 'null', isDeletion: true };
+    } catch {
+      return [];
+    }
+  });
+}
+
+function checkDestination(sourceName: string, channel: string): void {
+  checkChannel(channel);
+  if (isOfSource(channel) || channel === deadLetterChannelOfSource(sourceName))
+    throw new Error(`the channel ${channel} is reserved`);
+}
+
+function idOf(sourceName: string, entry: SourceEntry): string {
   if (entry.id === undefined) throw new Error('it has no id');
   const id = `${sourceName}:${entry.id}`;
   checkId(id);
-  return channels.map((channel) => ({ channel, id, json }));
+  return id;
 }

@@ -52,7 +52,8 @@ test('an entry with an unusable array goes to no channel, and becomes one dead l
     /^its fields shop and to are arrays, but only one may be$/,
   ];
   for (const [i, reason] of reasons.entries()) t.regex(letters[i]!.reason, reason);
-  t.deepEqual(new Set(stored), new Set([FAILED]));
+  t.deepEqual(new Set(stored), new Set([FAILED, 'tea:a']));
+  t.like(await node.history('tea:a', { after: 'start' }), { messages: { length: 0 }, deleted: { length: 3 } });
 });
 
 test('each channel that refuses an entry gets a dead letter, also if the data has the largest size', async (t) => {

@@ -71,6 +71,21 @@ test('the channels of a skipped entry get the deletion of its id, in its place',
   t.like(await node.history('a', { after: 'start' }), { messages: { length: 2 }, deleted: [{ id: 'list:2' }] });
 });
 
+for (const [what, entry] of Object.entries({
+  'bad elements': JSON.stringify({ to: [null, '', {}, 'a\nb', FAILED, 'a'] }),
+  'data that is nested too deeply': `{"to":"a","tree":${'['.repeat(100)}${']'.repeat(100)}}`,
+  'bytes that are not UTF-8': Buffer.from('{"to":"a","text":"\xff"}', 'latin1'),
+})) {
+  test(`the valid channel of an entry with ${what} gets a deletion`, async (t) => {
+    const list = new List();
+    const node = await startNode(t, { sources: [list.source('{to}')] });
+    warningsOf(node);
+    list.entries.push(entry);
+    await statusWhen(node, ({ skipped, lag }) => skipped === 1 && lag === 0);
+    t.like(await node.history('a', { after: 'start' }), { messages: { length: 0 }, deleted: [{ id: 'list:1' }] });
+  });
+}
+
 test('a deletion that is in the last checkpoint is finished after a restart', async (t) => {
   const list = new List();
   const options = onDisk(t, { sources: [list.source()] });
