@@ -36,6 +36,8 @@ export const TIMEOUTS = {
   // a query
   /** A node answers a request for history or presence within this time. */
   readMs: 5_000,
+  /** Replaces `readMs` for a request for history that waits behind others, as long as these are being answered. */
+  queuedReadMs: 45_000,
   /** A client retries such a request for this long. */
   queryMs: 10_000,
   /** Added to `queryMs` while the node that has the request is connected, because its answer may be arriving slowly. */

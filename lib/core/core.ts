@@ -378,6 +378,11 @@ export class Core {
     this.#runAppCall(now, () => this.#parts.queries.history(...query));
   }
 
+  /** Whether reads of this node wait behind others, here or at a peer. */
+  hasQueuedReads(): boolean {
+    return this.#parts.answerQueues.isAnyBusy;
+  }
+
   /** Whether this node has just started a cluster, and may be about to merge with one that has older history. */
   awaitsHistory(now: number): boolean {
     return this.#parts.loneStart.awaitsHistory(now);

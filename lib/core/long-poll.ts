@@ -8,10 +8,10 @@ import { plainError } from '../base/error-meanings.js';
 import { CLOSE, type ErrorBody, HalodError } from '../base/errors.js';
 import { LIMITS } from '../base/limits.js';
 import { TIMEOUTS } from '../base/timeouts.js';
-import { type Entry, positionAfter } from '../wire/entry/entry.js';
+import { copyOf, type Entry, positionAfter } from '../wire/entry/entry.js';
 import type { After, GapReason, PresenceRequest, ServerMessage } from '../wire/messages.js';
 import { isStartWord } from '../wire/position/after.js';
-import { formatPosition } from '../wire/position/position.js';
+import { formatPosition, parsePosition } from '../wire/position/position.js';
 import type { ClientAccess } from './clients/access/revocations.js';
 import { NewestValues } from './clients/session/newest-values.js';
 import type { Session } from './clients/session/session.js';
@@ -19,6 +19,7 @@ import type { StreamPositions } from './clients/session/stream-positions.js';
 import type { DirectUrlOf, SessionRequest, SessionSink } from './clients/session/types.js';
 import type { Core } from './core.js';
 import type { HistoryResult } from './delivery/history/history-answer.js';
+import { bytesOfEntries } from './delivery/history/read-result.js';
 import type { TabRequest } from './features/presence/types.js';
 import type { ResultCallback } from './runtime/result.js';
 
@@ -40,7 +41,7 @@ export interface LongPollRequest extends ClientAccess {
 
 /** `M`: the type of messages in the answer. */
 export interface LongPollPorts<M> {
-  readonly core: Pick<Core, 'channels' | 'history' | 'openSession' | 'permissions'>;
+  readonly core: Pick<Core, 'channels' | 'history' | 'hasQueuedReads' | 'openSession' | 'permissions'>;
   now(): number;
   render(entry: Entry): M;
   /** Must call `onTimer` after this time, and replaces an earlier timer. */
@@ -54,6 +55,8 @@ export interface LongPollPorts<M> {
 
 /** A poll with several channels first reads only about this many messages in all, because each may be large. */
 const FIRST_READS_MESSAGES = 64;
+/** What a poll keeps of one channel while it waits in a queue for another. Thousands of polls may be doing so. */
+const HELD_BYTES_MAX = 8 * 1024;
 const ASK_AGAIN = new HalodError('unavailable', 'the application has to be asked again; try again').toBody();
 const DISCARDING_SINK: SessionSink = { entry() {}, send() {}, close() {} };
 
@@ -145,7 +148,9 @@ export class LongPoll<M> implements SessionSink {
       const extraEach = Math.floor((LIMITS.pollMessagesMax - entries.length) / withMore.length);
       const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
       const hasRoom = extraEach > 0 && bytes < LIMITS.pollBytesMax;
-      if (withMore.length > 0 && hasRoom) this.#read(withMore, limit + extraEach, results, addAll);
+      // in a queue, the second read would wait as long as the next poll, and this one would hold its messages meanwhile
+      const mayReadOn = withMore.length > 0 && hasRoom && !this.#ports.core.hasQueuedReads();
+      if (mayReadOn) this.#read(withMore, limit + extraEach, results, addAll);
       else addAll();
     });
     // if the reads take this long, `onTimer` opens a session, so that the user stays present
@@ -162,8 +167,9 @@ export class LongPoll<M> implements SessionSink {
       const onResult: ResultCallback<HistoryResult> = (result) => {
         if (this.#isFinished) return;
         if (!result.ok) return this.finish(result.error);
-        results.set(channel, result.value);
-        if (--unanswered > 0) return;
+        unanswered--;
+        results.set(channel, unanswered > 0 && core.hasQueuedReads() ? beginningOf(result.value) : result.value);
+        if (unanswered > 0) return;
         // a poll that is catching up has no session, which a revocation would close
         const revoked = core.permissions.refusalOf(this.#request);
         if (revoked !== null) return this.finish(revoked.toBody());
@@ -172,7 +178,7 @@ export class LongPoll<M> implements SessionSink {
         if (refused === undefined) then();
         else this.finish(core.permissions.refuseReading(this.#request, refused).toBody());
       };
-      core.history(channel, from, limit, onResult, now(), { isCatchingUp: true });
+      core.history(channel, from, limit, onResult, now(), { isCatchingUp: true, mayContinue: () => !this.#isFinished });
     }
   }
 
@@ -381,4 +387,16 @@ export class LongPoll<M> implements SessionSink {
     this.#isFinishScheduled = true;
     this.#ports.finishSoon();
   }
+}
+
+/** The first messages, and at least one. They are copied, because each original keeps a whole frame in memory. */
+function beginningOf(result: HistoryResult): HistoryResult {
+  const entries: Entry[] = [];
+  let bytes = 0;
+  for (const entry of result.entries) {
+    if (bytes >= HELD_BYTES_MAX) return { ...result, entries, position: parsePosition(positionAfter(entries.at(-1)!)) };
+    entries.push(copyOf(entry));
+    bytes += bytesOfEntries([entry]);
+  }
+  return { ...result, entries };
 }

@@ -18,6 +18,7 @@ import { SessionMoves } from './clients/session/session-moves.js';
 import { Sessions } from './clients/session/sessions.js';
 import { Surveys } from './clients/surveys.js';
 import { AbsentMembers } from './cluster/absent-members.js';
+import { AnswerQueues } from './cluster/answer-queues.js';
 import { ClusterClock } from './cluster/clock.js';
 import { Directory } from './cluster/directory.js';
 import { LoneStart } from './cluster/lone-start.js';
@@ -36,6 +37,7 @@ import { PeerReaders } from './delivery/feed/peer-readers.js';
 import { HistoryQueries } from './delivery/history/history-queries.js';
 import { LocalReads } from './delivery/history/local-reads.js';
 import { LostLogs } from './delivery/history/lost-logs.js';
+import { RemoteReads } from './delivery/history/remote-reads.js';
 import type { DeliveryParts } from './delivery/parts.js';
 import { HeavyKeyUsers } from './delivery/routing/heavy-key-users.js';
 import { PublishRouter } from './delivery/routing/publish-router.js';
@@ -69,6 +71,7 @@ export class Parts implements DeliveryParts {
   readonly requests: PeerRequests;
   readonly clock: ClusterClock;
   readonly network: PeerNetwork;
+  readonly answerQueues: AnswerQueues;
   readonly load: ClusterLoad;
   readonly memberMemory: MemberMemory;
   readonly membership: Membership;
@@ -82,6 +85,7 @@ export class Parts implements DeliveryParts {
   readonly repairs: Repairs;
   readonly lostLogs: LostLogs;
   readonly localReads: LocalReads;
+  readonly remoteReads: RemoteReads;
   readonly handover: Handover;
   readonly feeds: Feeds;
   readonly peerReaders: PeerReaders;
@@ -117,11 +121,16 @@ export class Parts implements DeliveryParts {
     this.slices = new Slices(core.requestFlush, ports.realNow);
     this.timers = new Timers(this.slices);
     this.timers.whenDue(() => this.slices.backgroundDueAt);
-    this.requests = new PeerRequests(this.timers, (peer) => this.directory.liveNodes().includes(peer));
+    this.requests = new PeerRequests(
+      this.timers,
+      (peer) => this.directory.liveNodes().includes(peer),
+      (peer, req) => this.answerQueues.withdraw(peer, req),
+    );
     this.clock = new ClusterClock(() => ports.wallNow());
     this.timers.every(0, (now) => this.clock.followWallClock(now), NOT_URGENT);
     this.loneStart = new LoneStart(isFirstNode, this.timers, (text) => ports.warn?.(text));
     this.network = new PeerNetwork(this, leaseMsOf(options.membership.timing));
+    this.answerQueues = new AnswerQueues(this);
     this.load = new ClusterLoad(this.self, options.scaling, options.channels.copies);
     this.memberMemory = new MemberMemory(this.self, options.channels.copies, savedMembership);
     const isNewcomer = options.newcomerMs !== undefined && savedMembership === null && !isFirstNode;
@@ -150,6 +159,7 @@ export class Parts implements DeliveryParts {
     this.repairs = new Repairs(this, this.notes);
     this.lostLogs = new LostLogs(this.channels, this.loneStart, this.clock);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
+    this.remoteReads = new RemoteReads(this);
     this.queries = new HistoryQueries(this);
     this.handover = new Handover(store, copies, this.channels.refill, this.slices, (now) => this.clock.at(now));
     this.feeds = new Feeds(this);

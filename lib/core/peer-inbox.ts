@@ -73,6 +73,10 @@ export class PeerInbox {
         return this.#parts.queries.onRead(from, m, now);
       case 'read-answer':
         return this.#parts.requests.onAnswer(from, m);
+      case 'receipt-ask':
+      case 'receipt':
+      case 'withdraw':
+        return this.#parts.answerQueues.onMessage(from, m);
       case 'move-ask':
         return this.#parts.sessionMoves.onRequest(from, m.waiting, now);
       case 'move-grant':
@@ -100,6 +104,7 @@ export class PeerInbox {
   onPeerEvent(peer: NodeId, event: LinkEvent | 'gone', now: number): void {
     if (event === 'gone') this.#parts.publishRouter.onPeerGone(peer);
     else this.#parts.publishRouter.onPeerReset(peer, event === 'link-up');
+    if (event !== 'gone') this.#parts.answerQueues.onLinkEvent(peer);
     this.#parts.feeds.onPeerReset(peer);
     this.#parts.earlyInterests.onPeerReset(peer);
     this.#parts.peerReaders.onPeerReset(peer);

@@ -45,6 +45,8 @@ const RULES: readonly Rule[] = [
     T.publisherTtlMs,
   ],
   ['a node answers a query before the client gives up', T.readMs, T.queryMs],
+  ['a connected client waits for a query that is queued', T.queuedReadMs, T.queryMs + T.slowAnswerMs],
+  ['a poll that is queued ends before the client takes it for lost', T.queuedReadMs, T.requestSilenceMs],
 
   ['heartbeats come before an idle client pings', T.heartbeatMs, T.silenceMs],
   [

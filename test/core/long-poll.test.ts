@@ -21,6 +21,7 @@ function startPoll(cluster: TestCluster) {
       core: {
         channels: core.channels,
         permissions: core.permissions,
+        hasQueuedReads: () => core.hasQueuedReads(),
         openSession: (...args) => core.openSession(...args),
         history: (...read) => void reads.push(read),
       },

@@ -98,10 +98,14 @@ export class Surveys {
   }
 
   onMessage(from: NodeId, m: SurveyMessage): void {
-    const { requests, slices } = this.#parts;
+    const { self, requests, slices, answerQueues } = this.#parts;
     if (m.type === 'survey-answer' || m.type === 'report') return requests.onAnswer(from, m);
-    const reply = requests.replyTo(from, (answer: Reply) => this.#send(from, answer));
-    slices.start(this.#answer(m, reply));
+    const mayBeLarge = from !== self && (m.type === 'inspect' || m.type === 'list-channels');
+    const queue = mayBeLarge ? answerQueues.to(from, 'surveys') : undefined;
+    const send = (answer: Reply): void => (queue ? queue.send(encodeSurvey(answer)) : this.#send(from, answer));
+    const work = this.#answer(m, requests.replyTo(from, send));
+    if (queue) queue.start(m.req, work);
+    else slices.start(work);
   }
 
   #send(to: NodeId, message: SurveyMessage): void {

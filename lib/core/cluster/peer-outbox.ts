@@ -75,7 +75,7 @@ export class PeerOutbox {
   }
 }
 
-function roughSize(value: unknown): number {
+export function roughSize(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length;
   if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + roughSize(item), 1);
   return 4;

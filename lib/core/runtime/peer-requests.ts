@@ -46,15 +46,18 @@ interface OpenRequest {
 export class PeerRequests {
   readonly #timers: Timers;
   readonly #isLive: (peer: NodeId) => boolean;
+  readonly #onAbandoned: ((peer: NodeId, req: number) => void) | undefined;
   /** By number. Invariant: a request is here, and has timers that are set, exactly until it ends or is cancelled. */
   readonly #open = new Map<number, OpenRequest>();
   #lastReq = 0;
   /** For each peer that has sent a request, a token that stands for its current link. */
   readonly #links = new Map<NodeId, symbol>();
 
-  constructor(timers: Timers, isLive: (peer: NodeId) => boolean) {
+  /** `onAbandoned`: a request was cancelled or has timed out, and the peer may still be going to answer it. */
+  constructor(timers: Timers, isLive: (peer: NodeId) => boolean, onAbandoned?: (peer: NodeId, req: number) => void) {
     this.#timers = timers;
     this.#isLive = isLive;
+    this.#onAbandoned = onAbandoned;
   }
 
   /** Returns a function that cancels the request, after which `done` is not called. */
@@ -65,7 +68,9 @@ export class PeerRequests {
     const resend = resendMs === undefined ? null : this.#timers.after(resendMs, (now) => this.#resend(req, now));
     this.#open.set(req, { to, request, done, deadline, resend });
     request.send(to, req);
-    return () => void this.#remove(req);
+    return () => {
+      if (this.#remove(req) !== undefined) this.#onAbandoned?.(to, req);
+    };
   }
 
   /** Asks each of `nodes`, which must be distinct, and calls `done` when all requests have ended. */
@@ -141,7 +146,9 @@ export class PeerRequests {
   }
 
   #end(req: number, outcome: Answer | NoAnswer): void {
-    this.#remove(req)?.done(outcome as never);
+    const open = this.#remove(req);
+    if (open !== undefined && outcome === 'timeout') this.#onAbandoned?.(open.to, req);
+    open?.done(outcome as never);
   }
 
   #remove(req: number): OpenRequest | undefined {

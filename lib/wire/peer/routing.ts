@@ -90,8 +90,23 @@ const MESSAGES = {
   'feed-position': [49, { ...stream, position }],
   /** The sender does not own the channel, or cannot read it yet, so ask again. */
   'feed-end': [50, stream],
-  /** `after` as in after.ts, or '' for the latest messages. `now` means `waitedMs` ago, and `start` no earlier than that. `isEdited` asks for messages with their edits applied. */
-  read: [51, { req: uint, channel, after: positionOrState, limit: uint, waitedMs: optional(uint), isEdited: flag }],
+  /**
+   * `after` as in after.ts, or '' for the latest messages. `now` means `waitedMs` ago, and `start` no earlier than that.
+   * `isEdited` asks for messages with their edits applied.
+   * `isContinued`, only with `isEdited`: the sender holds the first part of an answer in memory, and this read is for the rest.
+   */
+  read: [
+    51,
+    {
+      req: uint,
+      channel,
+      after: positionOrState,
+      limit: uint,
+      waitedMs: optional(uint),
+      isEdited: flag,
+      isContinued: flag,
+    },
+  ],
   /** A `ReadResult` (core/delivery/history). If `owner` is false, the sender cannot answer for the channel now, so ask again. */
   'read-answer': [
     59,
@@ -106,6 +121,11 @@ const MESSAGES = {
       isSearching: bool,
     },
   ],
+  /** Asks for a `receipt` once the receiver has taken all earlier answers. `hasWaiting`: more of its requests wait for that. */
+  'receipt-ask': [65, { req: uint, hasWaiting: bool }],
+  receipt: [66, { req: uint }],
+  /** The sender no longer wants the answer to this request. */
+  withdraw: [67, { req: uint }],
   /** The sender wants to move `waiting` sessions to the receiver, which limits the rate with `move-grant`. */
   'move-ask': [60, { waiting: uint }],
   /** `count` sessions may move to the sender, spread evenly over the next `spreadMs`. */

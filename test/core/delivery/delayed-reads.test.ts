@@ -13,9 +13,15 @@ test('each read stops waiting after 500 ms, also if the answer to an earlier one
   const queries = new HistoryQueries({
     slices,
     timers,
+    answerQueues: { own: { run: (_: unknown, answer: () => void) => answer(), charge() {}, cancel() {} } },
     placement: { slotOf: () => 0 },
     channels: { serves: () => true },
-    localReads: { deliveryCheck: () => neverDelivered, hasLease: () => true, read: () => empty },
+    localReads: {
+      deliveryCheck: () => neverDelivered,
+      hasLease: () => true,
+      read: () => empty,
+      priorityOf: () => 'now',
+    },
   } as unknown as DeliveryParts);
   const answeredAt: number[] = [];
   const read = (then?: () => void): void => {

@@ -59,6 +59,13 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
     },
     '993b02a163c392a3616765a2317e90a2317ec3c2',
   ],
+  [
+    { type: 'read', req: 2, channel: 'c', after: '1~', limit: 1, waitedMs: 0, isEdited: true, isContinued: true },
+    '983302a163a2317e0100c3c3',
+  ],
+  [{ type: 'receipt-ask', req: 2, hasWaiting: true }, '934102c3'],
+  [{ type: 'receipt', req: 2 }, '924202'],
+  [{ type: 'withdraw', req: 2 }, '924302'],
   [{ type: 'forwards', bytes: Buffer.from('ab', 'hex') }, '9239c401ab'],
   [{ type: 'answers', bytes: Buffer.from('ab', 'hex') }, '9238c401ab'],
   [{ type: 'move-ask', waiting: 7 }, '923c07'],

@@ -10,12 +10,12 @@ import {
   type Position,
 } from '../../../wire/position/position.js';
 import { intersectPositions } from '../../../wire/position/shorten.js';
+import type { AnswerQueue } from '../../cluster/answer-queues.js';
 import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
 import { DAMAGED_LOG } from '../history/local-reads.js';
-import type { ReadRequest, ReadResult } from '../history/read-result.js';
-import { readRemotely } from '../history/remote-reads.js';
+import { bytesOfEntries, type ReadRequest, type ReadResult } from '../history/read-result.js';
 import type { Feed } from './feed.js';
 import type { FeedParts } from './parts.js';
 import type { FeedReader } from './reader.js';
@@ -98,10 +98,22 @@ export class ReaderCatchUp {
     if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.epoch.owner);
     // this node is the owner now, and a late answer from the former owner would move the reader back
     this.cancelRead(reader);
+    const { answerQueues, localReads } = this.#parts;
+    const queue = reader.peer === null ? answerQueues.own : answerQueues.to(reader.peer, 'feeds');
+    const priority = localReads.priorityOf(feed.channel, reader.after, LIMITS.catchUpReadMax);
+    queue.run(reader, () => this.#readHere(feed, reader, queue), priority);
+  }
+
+  #readHere(feed: Feed, reader: FeedReader, queue: AnswerQueue): void {
+    // the channel may have moved, or the reader may have left, while it waited for its turn
+    if (feed.state.kind !== 'local' || reader.state !== 'catching') return;
     const { self, localReads, slices } = this.#parts;
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
       const result = localReads.read(feed.channel, nextRead(reader, slices.now), slices.now);
-      if (this.#onRead(feed, reader, result, self) === 'stop') return;
+      const next = this.#onRead(feed, reader, result, self);
+      queue.charge(bytesOfEntries(result.entries));
+      if (next === 'stop') return;
+      if (!queue.hasRoom) return this.continue(feed, reader);
     }
     this.#feeds.revisit(feed);
   }
@@ -126,17 +138,20 @@ export class ReaderCatchUp {
   #readFromOwner(feed: Feed, reader: FeedReader, owner: NodeId): void {
     this.#feeds.revisit(feed);
     if (this.#remoteReads.has(reader)) return;
-    const onEnd = (result: ReadResult): void => {
+    const onEnd = (result: ReadResult, hasWaited: boolean): void => {
       assert(reader.state === 'catching', 'only a reader that catches up has a read in flight');
       this.#remoteReads.delete(reader);
-      if (this.#onRead(feed, reader, result, owner) === 'read-on') this.continue(feed, reader);
+      if (this.#onRead(feed, reader, result, hasWaited ? null : owner) === 'read-on') this.continue(feed, reader);
     };
     const read = nextRead(reader, this.#parts.slices.now);
-    this.#remoteReads.set(reader, readRemotely(this.#parts, owner, feed.channel, read, onEnd));
+    this.#remoteReads.set(reader, this.#parts.remoteReads.read(owner, feed.channel, read, onEnd));
   }
 
-  /** Gives the reader the result of one read. With `read-on`, the next read may follow at once. */
-  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, answeredBy: NodeId): 'read-on' | 'stop' {
+  /**
+   * Gives the reader the result of one read. With `read-on`, the next read may follow at once. `answeredBy` is null if the result has
+   * waited here, while the feed went on.
+   */
+  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, answeredBy: NodeId | null): 'read-on' | 'stop' {
     const { gap, position, complete, notYet } = result;
     if (notYet === 'unreadable') {
       this.#feeds.revisit(feed);

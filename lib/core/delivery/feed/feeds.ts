@@ -286,7 +286,10 @@ export class Feeds {
     if (feed.isEstablished) this.#catchUp.continueAll(feed);
     else if (state.kind === 'requested') {
       if (this.#parts.slices.now < state.answerDueAt) return COST.glance;
-      this.#interrupt(feed, state.backoffMs);
+      // a new request would start at the end of the owner's queue
+      const answerDueAt = this.#parts.slices.now + FEED_TIMES.answerMs;
+      if (this.#parts.answerQueues.isBusy(state.epoch.owner)) this.#enter(feed, { ...state, answerDueAt });
+      else this.#interrupt(feed, state.backoffMs);
     } else if (this.#isBackingOff(feed)) {
       this.#toRevisit.add(feed);
       return COST.glance;

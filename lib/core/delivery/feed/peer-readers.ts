@@ -49,8 +49,8 @@ class PeerReader extends FeedReader {
     this.renewedAt = now;
   }
 
-  override get isPeer(): boolean {
-    return true;
+  override get peer(): NodeId {
+    return this.link.peer;
   }
 
   onStart(position: string, recovered: boolean, hasEnded: boolean): void {

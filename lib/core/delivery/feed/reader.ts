@@ -4,7 +4,7 @@
  */
 
 import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
-import type { LogId } from '../../../wire/ids.js';
+import type { LogId, NodeId } from '../../../wire/ids.js';
 import type { StartWord } from '../../../wire/position/after.js';
 import {
   coversPosition,
@@ -73,8 +73,13 @@ export abstract class FeedReader {
     return this.#aheadUpTo !== null;
   }
 
+  /** The node on whose behalf it reads; null for a reader on this node. */
+  get peer(): NodeId | null {
+    return null;
+  }
+
   get isPeer(): boolean {
-    return false;
+    return this.peer !== null;
   }
 
   /** True if the reader is a client, and neither another node nor the app itself. */

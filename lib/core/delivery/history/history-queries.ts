@@ -7,17 +7,18 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
-import type { RoutingMessage } from '../../../wire/peer/routing.js';
+import { encodeRouting, type RoutingMessage } from '../../../wire/peer/routing.js';
 import { parseAfter, parseBefore, parseRecent, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
+import type { Priority } from '../../cluster/answer-queues.js';
 import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
 import { assert } from '../../runtime/errors.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { DeliveryParts } from '../parts.js';
 import type { HistoryResult, QueryOptions } from './history-answer.js';
-import { type ReadResult, UNREADABLE } from './read-result.js';
-import { answerTo, readRemotely } from './remote-reads.js';
+import { bytesOfEntries, type ReadResult, UNREADABLE } from './read-result.js';
+import { answerTo } from './remote-reads.js';
 
 const QUERY_TIMES = {
   /** How long a read waits for subscribers to get the messages published before it. Then it is tried again. */
@@ -41,8 +42,6 @@ const TOO_FEW_NODES = failure(
 
 /** As `after`: the newest messages of the channel. */
 const LATEST = '';
-/** After answers with this many bytes, other reads wait for the next turn, to avoid blocking the node. */
-const ANSWER_BATCH_BYTES = 256 * 1024;
 const QUERIES_IN_FLIGHT_MAX = LIMITS.publishesInFlightMax;
 
 interface HistoryQuery extends Required<QueryOptions> {
@@ -59,21 +58,24 @@ interface HistoryQuery extends Required<QueryOptions> {
   readonly answer: ResultCallback<HistoryResult>;
   /** When the owner first answered that it is searching for lost entries. */
   searchingSince: number | null;
+  readonly askedAt: number;
   readonly deadline: Timer;
   readonly retry: Timer;
   retryPauseMs: number;
+  /** Cancels the query's last read, if that still waits. */
+  cancelRead(): void;
 }
 
 /** A read that waits until subscribers have the messages published before it. */
 interface DelayedRead {
   readonly isDelivered: () => boolean;
   readonly deadlineAt: number;
-  /** `hasTimedOut`: the wait has ended without the delivery. Returns the number of bytes read. */
-  readonly answer: (now: number, hasTimedOut: boolean) => number;
+  /** `hasTimedOut`: the wait has ended without the delivery. */
+  readonly answer: (hasTimedOut: boolean) => void;
 }
 
 type Read = Extract<RoutingMessage, { type: 'read' }>;
-type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>;
+type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited' | 'isContinued'>;
 
 export class HistoryQueries {
   readonly #parts: DeliveryParts;
@@ -113,9 +115,11 @@ export class HistoryQueries {
       mayContinue,
       isCatchingUp,
       searchingSince: null,
-      deadline: this.#parts.timers.deadline(TIMEOUTS.readMs, () => this.#end(query, NO_ANSWER)),
+      deadline: this.#parts.timers.deadline(TIMEOUTS.readMs, (at) => this.#onDeadline(query, at)),
+      askedAt: now,
       retry: this.#parts.timers.create((retryAt) => this.#readNext(query, retryAt)),
       retryPauseMs: 1,
+      cancelRead() {},
     };
     this.#queries.add(query);
     this.#readNext(query, now);
@@ -124,20 +128,22 @@ export class HistoryQueries {
   onRead(from: NodeId, m: Read, now: number): void {
     // validate before the read is delayed: an error here only closes the peer's link, but later it would stop this node
     checkAfter(m.after);
-    const { channels, placement, network, requests } = this.#parts;
+    const { channels, placement, requests, answerQueues, slices } = this.#parts;
+    const queue = answerQueues.to(from, 'reads');
+    // the peer repeats its request
+    if (queue.size >= QUERIES_IN_FLIGHT_MAX) return;
     channels.prioritize(placement.slotOf(m.channel), now);
-    const reply = requests.replyTo(from, (result: ReadResult) => network.sendRouting(from, answerTo(m, result)));
-    this.#whenDelivered(m.channel, now, (readAt, hasTimedOut) => {
-      const result = this.#read(m.channel, m, readAt, hasTimedOut);
-      reply(result);
-      return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
+    const reply = requests.replyTo(from, (result: ReadResult) => queue.send(encodeRouting(answerTo(m, result))));
+    this.#whenDelivered(m.channel, now, (hasTimedOut) => {
+      const answer = (): void => reply(this.#read(m.channel, m, slices.now, hasTimedOut));
+      queue.run(m.req, answer, this.#priorityOf(m.channel, m));
     });
   }
 
   /** Delays a read if needed: a client that reads history after its publish was answered must find the message there. */
   #whenDelivered(channel: string, now: number, answer: DelayedRead['answer']): void {
     const isDelivered = this.#parts.localReads.deliveryCheck(channel);
-    if (isDelivered === null) return void answer(now, false);
+    if (isDelivered === null) return answer(false);
     const deadlineAt = now + QUERY_TIMES.deliveryWaitMs;
     this.#delayed.push({ isDelivered, deadlineAt, answer });
     this.#delayedTimer.setAtLatest(deadlineAt);
@@ -148,37 +154,36 @@ export class HistoryQueries {
     if (this.#delayed.length === 0) return;
     const delayed = this.#delayed;
     this.#delayed = [];
-    let bytes = 0;
     for (const read of delayed) {
-      const isDue = bytes <= ANSWER_BATCH_BYTES && (now >= read.deadlineAt || read.isDelivered());
-      if (isDue) bytes += read.answer(now, !read.isDelivered());
+      if (now >= read.deadlineAt || read.isDelivered()) read.answer(!read.isDelivered());
       else this.#delayed.push(read);
     }
-    for (const { deadlineAt } of this.#delayed)
-      this.#delayedTimer.setAtLatest(bytes > ANSWER_BATCH_BYTES ? now : deadlineAt);
+    for (const { deadlineAt } of this.#delayed) this.#delayedTimer.setAtLatest(deadlineAt);
   }
 
   #readNext(query: HistoryQuery, now: number): void {
     assert(!query.retry.isSet, 'a history query does one read at a time');
     if (!query.mayContinue()) return this.#end(query, TOO_MANY);
-    const slot = this.#parts.placement.slotOf(query.channel);
-    if (this.#parts.channels.serves(slot)) {
-      return this.#whenDelivered(query.channel, now, (readAt, hasTimedOut) => {
-        const bytesBefore = query.bytes;
-        if (this.#queries.has(query)) this.#readHere(query, readAt, hasTimedOut);
-        return query.bytes - bytesBefore;
-      });
-    }
-    this.#parts.channels.prioritize(slot, now);
-    const owner = this.#parts.placement.ownerOf(slot);
+    const { self, channels, placement, remoteReads, slices } = this.#parts;
+    const slot = placement.slotOf(query.channel);
+    if (channels.serves(slot))
+      return this.#whenDelivered(query.channel, now, (hasTimedOut) => this.#queueHere(query, hasTimedOut));
+    channels.prioritize(slot, now);
+    const owner = placement.ownerOf(slot);
     // no owner, or this node is still taking over the slot
-    if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
-    readRemotely(this.#parts, owner, query.channel, nextRead(query, now), (result) => {
-      if (!this.#queries.has(query)) return;
-      const endedAt = this.#parts.slices.now;
-      this.#addResult(query, result, endedAt);
-      if (this.#mayReadOn(query)) this.#readNext(query, endedAt);
+    if (owner === undefined || owner === self) return retryLater(query, now);
+    query.cancelRead = remoteReads.read(owner, query.channel, nextRead(query, now), (result) => {
+      this.#addResult(query, result, slices.now);
+      if (this.#mayReadOn(query)) this.#readNext(query, slices.now);
     });
+  }
+
+  #queueHere(query: HistoryQuery, hasTimedOut: boolean): void {
+    if (!this.#queries.has(query)) return;
+    const { answerQueues, slices } = this.#parts;
+    const priority = this.#priorityOf(query.channel, nextRead(query, slices.now));
+    query.cancelRead = () => answerQueues.own.cancel(query);
+    answerQueues.own.run(query, () => this.#readHere(query, slices.now, hasTimedOut), priority);
   }
 
   #readHere(query: HistoryQuery, now: number, hasTimedOut: boolean): void {
@@ -187,10 +192,34 @@ export class HistoryQueries {
       const result = this.#read(query.channel, nextRead(query, now), now, hasTimedOut);
       if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
         return this.#end(query, TOO_FEW_NODES);
+      this.#parts.answerQueues.own.charge(bytesOfEntries(result.entries));
       this.#addResult(query, result, now);
       // a read that only skipped deleted messages may have many more ahead, so other channels are served first
       if (this.#mayReadOn(query) && result.entries.length === 0 && result.gap === null) query.retry.setAt(now);
     }
+  }
+
+  /** A query that only waits for its turn gets more time, because its caller would ask again, and start at the end of the queue. */
+  #onDeadline(query: HistoryQuery, now: number): void {
+    const { self, placement, answerQueues } = this.#parts;
+    const owner = placement.ownerOf(placement.slotOf(query.channel)) ?? self;
+    const isQueued = !query.retry.isSet && (answerQueues.isBusy(owner) || answerQueues.isBusy(self));
+    const isStopping = now < query.deadline.at;
+    const giveUpAt = query.askedAt + TIMEOUTS.queuedReadMs;
+    if (isQueued && !isStopping && now < giveUpAt && query.mayContinue())
+      query.deadline.setAt(Math.min(now + TIMEOUTS.readMs, giveUpAt));
+    else this.#end(query, NO_ANSWER);
+  }
+
+  /** The rest of an answer goes ahead of new reads, or thousands of first parts would wait in memory. */
+  #priorityOf(channel: string, { after, limit, waitedMs = 0, isContinued }: WireRequest): Priority {
+    const { localReads } = this.#parts;
+    const version = parseState(after);
+    if (isContinued || version) return 'ahead';
+    if (version !== null) return localReads.priorityOf(channel, 'state', limit);
+    if (after === LATEST || parseBefore(after) !== null) return localReads.priorityOf(channel, 'latest', limit);
+    // `waitedMs` counts back from the moment of the read, whose result is only a position
+    return after === 'start' && waitedMs > 0 ? 'now' : localReads.priorityOf(channel, parseAfter(after), limit);
   }
 
   #mayReadOn(query: HistoryQuery): boolean {
@@ -202,6 +231,7 @@ export class HistoryQueries {
     this.#queries.delete(query);
     query.deadline.cancel();
     query.retry.cancel();
+    query.cancelRead();
     // a long-poll fails as a whole, so its user drops out of all its channels
     if (query.isCatchingUp && (result === NO_ANSWER || result === TOO_FEW_NODES))
       this.#parts.network.onClientSentAway(this.#parts.slices.now);
@@ -231,7 +261,8 @@ export class HistoryQueries {
     }
     query.cursor = formatPosition(position);
     const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
-    const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
+    const bytesMax = query.isCatchingUp ? LIMITS.pollBytesMax : LIMITS.historyAnswerBytes;
+    const isFull = entries.length >= query.limit || query.bytes >= bytesMax;
     const hasMore = !read.complete && read.notYet === null;
     if (hasMore && !isStuck && !isFull) return;
     const value = { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined };
@@ -278,6 +309,7 @@ function retryLater(query: HistoryQuery, now: number): void {
 }
 
 function nextRead({ cursor, since, limit, entries, isCatchingUp }: HistoryQuery, now: number): WireRequest {
-  const read = { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
+  const isEdited = !isCatchingUp;
+  const read = { after: cursor, limit: limit - entries.length, isEdited, isContinued: isEdited && entries.length > 0 };
   return since !== null && cursor === 'start' ? { ...read, waitedMs: Math.ceil(now - since) } : read;
 }

@@ -24,6 +24,7 @@ import {
   readUpTo,
 } from '../../../wire/position/position.js';
 import { othersIn, shortened, withinLimit } from '../../../wire/position/shorten.js';
+import type { Priority } from '../../cluster/answer-queues.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { Gap } from '../../log/append.js';
 import type { Channels } from '../../log/channels.js';
@@ -41,6 +42,9 @@ const CLOCK_SPREAD_MS = 1_000;
 
 /** A read ends after this many entries that only move the position, such as deleted messages. */
 const SKIPPED_ENTRIES_MAX = 2_048;
+
+/** Reads of up to about this size wait ahead of larger ones. */
+const SMALL_READ_BYTES = 32 * 1024;
 
 /** A made-up log. It marks an otherwise empty position whose reader has had the gap for an evicted channel. */
 const EVICTED_LOG = lostName('evicted_' as LogId);
@@ -77,6 +81,24 @@ export class LocalReads {
   /** Whether this node holds entries of the channel after the position, committed or not. */
   hasEntriesAfter(name: string, after: Position): boolean {
     return this.#store.channel(name)?.parts.some(({ log, last }) => last > lastEntryOf(after, log.id)) ?? false;
+  }
+
+  /** The priority of a read in a queue of answers, by an estimate of its size. */
+  priorityOf(name: string, after: StartWord | Position | 'latest' | 'state', limit: number): Priority {
+    const channel = this.#store.channel(name);
+    const keys = this.#store.keys.of(name);
+    let bytes = 0;
+    if (after === 'state') bytes = Math.max(keys?.bytes ?? 0, keys?.reservedBytes ?? 0);
+    else if (channel !== undefined && channel.length > 0)
+      bytes = (Math.min(limit, this.#countAfter(channel, after)) * channel.bytes) / channel.length;
+    if (bytes === 0) return 'now';
+    return bytes <= SMALL_READ_BYTES ? 'ahead' : 'last';
+  }
+
+  /** At most this many entries are in the result of a read. `now` and `last-50` only resolve to a position. */
+  #countAfter(channel: Channel, after: StartWord | Position | 'latest'): number {
+    if (typeof after !== 'string') return channel.length - this.#startAfter(channel, after);
+    return after === 'start' || after === 'latest' ? channel.length : 0;
   }
 
   /** False if other nodes may have replaced this node without its knowledge, for example during a stall. */

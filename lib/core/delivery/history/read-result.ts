@@ -1,6 +1,7 @@
 /** What a read of a channel asks for and returns, on the owner and on other nodes. */
 
 import type { Entry } from '../../../wire/entry/entry.js';
+import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { StartWord } from '../../../wire/position/after.js';
 import { EMPTY_POSITION, type Position } from '../../../wire/position/position.js';
 import type { Gap } from '../../log/append.js';
@@ -27,6 +28,14 @@ export interface ReadResult {
    * and the other fields mean nothing. `searching`: the owner has answered with what it holds, but may still lack entries.
    */
   readonly notYet: 'unreadable' | 'searching' | null;
+}
+
+/** The object of an entry, its id and its position, in addition to its bytes. */
+const ENTRY_OVERHEAD_BYTES = 256;
+
+/** What these entries count for in a queue of answers. */
+export function bytesOfEntries(entries: readonly Entry[]): number {
+  return entries.reduce((bytes, entry) => bytes + lengthOf(entry) + ENTRY_OVERHEAD_BYTES, 0);
 }
 
 export const UNREADABLE: ReadResult = {

@@ -19,6 +19,10 @@ export class BatchPart {
     return this.#isClosed || this.#bytes >= BATCH_BYTES;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   close(): void {
     this.#isClosed = true;
   }

@@ -181,6 +181,8 @@ export class JobDispatcher {
   ): void {
     const { receipt, durationMs } = terms;
     const { gaps, jobs, numbers, attempts, isComplete } = part;
+    // further calls must not take jobs as if the link were free while these wait for their commit
+    reply.queue?.charge(part.bytes);
     commits.whenDone((isCommitted) => {
       if (!isCommitted) return reply.refuse();
       const offer = this.#offer();

@@ -72,8 +72,10 @@ export class Patterns {
         return this.requests.replyTo(from, m.req).refuse(this.#parts.groups.pause);
       case 'pattern-close':
         return this.scans.onClose(from, m.stream);
-      case 'pattern-list':
-        return this.#parts.slices.start(answerList(this.#parts, m, this.requests.replyTo(from, m.req)));
+      case 'pattern-list': {
+        const reply = this.requests.replyTo(from, m.req);
+        return reply.start(answerList(this.#parts, m, reply));
+      }
       case 'pattern-notes':
         this.#closer.onNotes(this.#parts.notes.merge(m.notes), m.isStarting ?? false);
         return this.#parts.repairs.checkSoon();
@@ -81,9 +83,13 @@ export class Patterns {
         return this.reads.onWake(m.stream);
       case 'group-wake':
         return this.#parts.groupCalls.onWake(from, m);
+      case 'group-take': {
+        const reply = this.requests.replyTo(from, m.req, 'jobs');
+        const answer = (): void => this.#parts.groups.onRequest(m, reply);
+        return reply.queue === null ? answer() : reply.queue.run(m.req, answer);
+      }
       case 'group-hold':
       case 'group-ask':
-      case 'group-take':
       case 'group-settle':
       case 'group-return':
       case 'group-count':

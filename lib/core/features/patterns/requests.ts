@@ -5,6 +5,7 @@ import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { encodePattern, type PatternMessage, type PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { AnswerQueue, AnswerQueues } from '../../cluster/answer-queues.js';
 import type { Membership } from '../../cluster/membership/membership.js';
 import type { Placement } from '../../cluster/placement.js';
 import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
@@ -48,6 +49,7 @@ const RELAYED_MS = 2_000;
 export interface RequestParts extends RelayParts {
   readonly membership: Pick<Membership, 'get'>;
   readonly placement: Placement;
+  readonly answerQueues: AnswerQueues;
 }
 
 interface AskOptions<A> {
@@ -63,6 +65,10 @@ type WithoutReq<M> = M extends unknown ? Omit<M, 'req'> : never;
 /** The way back to the node that has sent a request. Once the request's link has ended, it sends nothing. */
 export interface PatternReply {
   readonly to: NodeId;
+  /** Where the request waits until its answer may be built; null if it is this node's own, or is relayed. */
+  readonly queue: AnswerQueue | null;
+  /** Starts the work that builds a large answer, when it is its turn. */
+  start(work: Work, budget?: number): void;
   send(answer: WithoutReq<AnyAnswer>): void;
   /** By default the other node asks again. */
   refuse(error?: Pick<ErrorBody, 'code' | 'message'>): void;
@@ -175,16 +181,24 @@ export class PatternRequests {
     return node === this.#parts.self || this.#parts.network.hasHadLink(node);
   }
 
-  replyTo(to: NodeId, req: number): PatternReply {
-    const { requests, membership } = this.#parts;
+  replyTo(to: NodeId, req: number, kind: 'patterns' | 'jobs' = 'patterns'): PatternReply {
+    const { self, requests, membership, answerQueues, slices } = this.#parts;
     const hop = this.relay.hopFrom(to);
     const generation = membership.get(to)?.record.generation;
+    const queue = hop === undefined && to !== self ? answerQueues.to(to, kind) : null;
     const send = requests.replyTo(hop ?? to, (answer: WithoutReq<AnyAnswer>) => {
-      if (hop === undefined) this.send(to, { ...answer, req });
+      if (queue !== null && this.relay.hopTo(to) === undefined) queue.send(encodePattern({ ...answer, req }));
+      else if (hop === undefined) this.send(to, { ...answer, req });
       // do not answer a requester that has restarted, which the link to the relaying node would not reveal
       else if (membership.get(to)?.record.generation === generation) this.relay.send(hop, to, { ...answer, req });
     });
-    return { to, send, refuse: ({ code, message } = ASK_AGAIN) => send({ type: 'pattern-refusal', code, message }) };
+    return {
+      to,
+      queue,
+      start: (work, budget) => (queue === null ? slices.start(work, budget) : queue.start(req, work, budget)),
+      send,
+      refuse: ({ code, message } = ASK_AGAIN) => send({ type: 'pattern-refusal', code, message }),
+    };
   }
 
   *#handleOwn(): Work {

@@ -208,7 +208,7 @@ export class PatternScans {
   }
 
   #answerPulls(streams: readonly Stream[], now: number): void {
-    const { channels, slices } = this.#parts;
+    const { channels } = this.#parts;
     const uncommittedFrom = channels.oldestUncommittedStamp;
     for (const stream of streams) {
       if (this.#isBroken(stream)) this.#drop(stream);
@@ -222,7 +222,7 @@ export class PatternScans {
       if (uncommittedFrom <= pull.closed) continue;
       this.#waiting.delete(stream);
       // only the last pull begins at once, so that many pulls do not make this turn long
-      slices.start(this.#answerPull(stream, pull, pull.closed), this.#waiting.size === 0 ? COST_PER_SHARE : 0);
+      pull.reply.start(this.#answerPull(stream, pull, pull.closed), this.#waiting.size === 0 ? COST_PER_SHARE : 0);
     }
   }
 

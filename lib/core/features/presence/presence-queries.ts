@@ -9,7 +9,7 @@ import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { PresenceMessage } from '../../../wire/peer/presence.js';
+import { encodePresence, type PresenceMessage } from '../../../wire/peer/presence.js';
 import { assert } from '../../runtime/errors.js';
 import { findSilent, type PeerRequest } from '../../runtime/peer-requests.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
@@ -86,15 +86,17 @@ export class PresenceQueries {
     return { connected: this.#parts.feeds.readersOf(channel), betweenPolls: this.#betweenPolls.of(channel, now) };
   }
 
-  onAsk(from: NodeId, req: number, channel: string, now: number): void {
-    const { requests, slices, send } = this.#parts;
+  onAsk(from: NodeId, req: number, channel: string): void {
+    const { requests, answerQueues } = this.#parts;
+    const queue = answerQueues.to(from, 'presence');
     const reply = requests.replyTo(from, (readers: NodeReaders) =>
-      send(from, { type: 'readers-answer', req, ...readers }),
+      queue.send(encodePresence({ type: 'readers-answer', req, ...readers })),
     );
-    slices.start(this.#answerPeer(this.#readersNow(channel, now), reply), COST_PER_TURN);
+    queue.start(req, this.#answerPeer(channel, reply), COST_PER_TURN);
   }
 
-  *#answerPeer(readers: ReadersNow, reply: (readers: NodeReaders) => void): Work {
+  *#answerPeer(channel: string, reply: (readers: NodeReaders) => void): Work {
+    const readers = this.#readersNow(channel, this.#parts.slices.now);
     const limits = { listed: LIMITS.presenceListedMax, named: LIMITS.presenceNamedMax };
     reply(yield* describeReaders(readers, this.#parts.states, this.#viewer, limits));
   }

@@ -258,7 +258,7 @@ export class ChannelPresence {
         return this.#observer?.onAppState(m, now);
       case 'readers-ask':
         this.#parts.feeds.prioritize(m.channel);
-        return this.#queries[m.isForClients ? 'clients' : 'app'].onAsk(from, m.req, m.channel, now);
+        return this.#queries[m.isForClients ? 'clients' : 'app'].onAsk(from, m.req, m.channel);
       case 'readers-answer':
         return this.#parts.requests.onAnswer(from, m);
       default:

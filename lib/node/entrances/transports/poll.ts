@@ -49,6 +49,7 @@ export function poll(request: HttpPollRequest, context: PollContext, disconnecte
         core: {
           channels: core.channels,
           permissions: core.permissions,
+          hasQueuedReads: () => core.hasQueuedReads(),
           openSession: (...args) => core.openSession(...args),
           // the core may answer during a call of another client, which must not get this poll's errors
           history: (channel, after, limit, answer, ...args) =>

@@ -88,13 +88,16 @@ test('of many readers that wait for the stream, none starts after a message that
   const { streamId } = harness.lastSent('interest');
   startStream(harness, '1~AAAAAAAA.7', 3);
   harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] });
-  const readsFrom = (after: string) =>
-    harness.sent.splice(0).filter(({ message: m }) => m.type === 'read' && m.after === after);
-  const asked = takePerTurn(harness, () => readsFrom('1~AAAAAAAA.7').length);
-  const started = readers.filter(({ hasStarted }) => hasStarted);
-  t.true(started.every(({ got }) => got.at(-1) === 'A8 at 1~AAAAAAAA.8'));
-  t.is(started.length + asked.reduce((sum, count) => sum + count), readers.length);
-  t.true(Math.max(started.length, ...asked) <= 250);
+  takePerTurn(harness, () => 0);
+  t.true(readers.filter(({ hasStarted }) => hasStarted).length <= 250);
+  // the first of the others asks the owner, and the rest share the next read
+  for (let reads = 0; reads < 2; reads++) {
+    const { req, after } = harness.lastSent('read');
+    t.is(after, '1~AAAAAAAA.7');
+    const answer = { owner: true, gap: null, entries: [entry(A, 8)], position: '1~AAAAAAAA.8', complete: true };
+    harness.requests.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer, isSearching: false });
+  }
+  t.true(readers.every(({ got, state }) => got.length === 2 && got[1] === 'A8 at 1~AAAAAAAA.8' && state === 'live'));
 });
 
 test('a feed that misses an entry requests the stream again from its position', (t) => {

@@ -1,8 +1,10 @@
+import { AnswerQueues } from '../../../../lib/core/cluster/answer-queues.js';
 import { Feeds } from '../../../../lib/core/delivery/feed/feeds.js';
 import type { FeedParts } from '../../../../lib/core/delivery/feed/parts.js';
 import { PeerReaders } from '../../../../lib/core/delivery/feed/peer-readers.js';
 import { FeedReader } from '../../../../lib/core/delivery/feed/reader.js';
 import type { ReadResult } from '../../../../lib/core/delivery/history/read-result.js';
+import { RemoteReads } from '../../../../lib/core/delivery/history/remote-reads.js';
 import type { Gap } from '../../../../lib/core/log/append.js';
 import { PeerRequests } from '../../../../lib/core/runtime/peer-requests.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
@@ -69,19 +71,21 @@ export class FeedHarness {
   readonly peers: PeerReaders;
 
   constructor() {
+    const { slices, timers, requests } = this;
+    const base = { self: ME, slices, timers, requests, network: { ...this.#network, send: () => {} } };
+    const answerQueues = new AnswerQueues({ ...base, membership: { get: () => undefined } });
     const parts: FeedParts = {
+      ...base,
+      answerQueues,
+      remoteReads: new RemoteReads({ ...base, answerQueues }),
       clock: { atPeer: (_, now) => now },
-      self: ME,
-      slices: this.slices,
-      timers: this.timers,
-      requests: this.requests,
-      network: this.#network,
       placement: { slotOf: () => 0, ownerOf: () => this.owner, isHolder: () => this.holdsCopy },
       channels: { prioritize: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },
       heavyKeyUsers: { intercept: () => false },
       presence: { isTracked: () => false, onFeedMovedHere: () => {} },
       localReads: {
         hasEntriesAfter: () => false,
+        priorityOf: () => 'last',
         read: (_channel, { after }) => this.#read(after as Position | 'start'),
         head: () => this.#head(),
         hasEnded: () => this.stored.at(-1)?.kind !== undefined,

@@ -253,6 +253,8 @@ test('a peer misses nothing if its channel comes back before its stream was ende
   harness.stored.push(entry(B, 1));
   harness.tick(0);
   takePerTurn(harness, () => 0);
+  // so many streams do not fit into the window at once
+  for (let receipts = 0; receipts < 10; receipts++) harness.timers.run();
   harness.peers.flush();
   const [first, last] = ['c0', 'c4999'].map((name) =>
     harness.sent.flatMap(({ message: m }) => ('channel' in m && m.channel === name ? [m.type] : [])),
