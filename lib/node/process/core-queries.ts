@@ -105,19 +105,24 @@ export async function readState(
   channel: string,
   quotas: readonly ReadQuota[] = [],
 ): Promise<HistoryResult> {
-  const values = new Map<string, Entry>();
   // a page of the state ignores the limit of messages, and `state-<version>` asks for the page after that version
   const firstPage = await readHistory(context, channel, 'state', 1, quotas);
-  for (let page = firstPage; ;) {
+  const pages = [firstPage];
+  for (let page = firstPage; page.hasMore; pages.push(page)) {
+    await setImmediate();
+    page = await readHistory(context, channel, `state-${shownFieldsOf(page.entries.at(-1)!)!.version}`, 1, quotas);
+  }
+  // only now, because a crowd of readers shares the entries of its pages, but each would have a map of its own
+  const values = new Map<string, Entry>();
+  for (const page of pages) {
     for (const entry of page.entries) {
       const isRemoval = entry.data === 'null';
       if (isRemoval) values.delete(entry.key!);
       else values.set(entry.key!, entry);
     }
-    if (!page.hasMore) return { ...firstPage, entries: [...values.values()], hasMore: false };
-    await setImmediate();
-    page = await readHistory(context, channel, `state-${shownFieldsOf(page.entries.at(-1)!)!.version}`, 1, quotas);
+    if (page.hasMore) await setImmediate();
   }
+  return { ...firstPage, entries: [...values.values()], hasMore: false };
 }
 
 /** @throws HalodError */
