@@ -1,9 +1,11 @@
 /**
- * A channel as a `WritableStream`, for example for the answer of a language model or the log of a job. Each chunk is a message, and
- * closing or aborting the stream ends the channel. While it is open, the writer sends heartbeats: see node/services/streams/writers.ts.
+ * A channel as a `WritableStream`, for example for the answer of a language model or the log of a job. Text or bytes that
+ * arrive together share a message, and any other chunk has its own. Closing or aborting the stream ends the channel. While it is
+ * open, the writer sends heartbeats: see node/services/streams/writers.ts.
  */
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import { Batcher, FITTING_LENGTH_MAX } from './batcher.js';
 
 /** The options of `writable`. */
 export interface WritableOptions {
@@ -28,10 +30,8 @@ export interface WriterLink {
 }
 
 export const HEARTBEAT_MS = 2_000;
-/** Maximum number of chunks in flight. It slows down the source to the rate at which chunks are stored. */
+/** Maximum number of messages in flight. It slows down the source to the rate at which they are stored. */
 const IN_FLIGHT_MAX = 64;
-/** A reason that is too large for a message would leave the channel open. In JSON a character takes up to six bytes. */
-const REASON_CHARACTERS_MAX = Math.floor(PUBLIC_LIMITS.dataBytesMax / 6) - 1;
 /** The heartbeat errors that end the stream. Any other error may be temporary, or come from a node that is too old for heartbeats. */
 const FINAL_ERRORS: readonly string[] = ['ended', 'aborted', 'forbidden', 'unauthorized'];
 /** The first try may use a connection that the node closed while this process was stalled. */
@@ -41,8 +41,11 @@ const WHY_ENDED_TRIES = 2;
 export class ChannelWriter {
   readonly #channel: string;
   readonly #link: WriterLink;
-  /** The newest chunks, oldest first. Each promise resolves once its chunk is stored. */
-  readonly #chunks: Promise<unknown>[] = [];
+  /** The newest messages, oldest first. Each promise resolves once its message is stored. */
+  readonly #messages: Promise<unknown>[] = [];
+  /** Invariant: chunks wait in at most one of these two, so they keep their order. */
+  readonly #text = new Batcher<string>((texts) => this.#appendBatch(texts.join('')));
+  readonly #bytes = new Batcher<Uint8Array>((parts) => this.#appendBatch(concat(parts)));
   #controller!: { error(reason: unknown): void };
   #timer: ReturnType<typeof setInterval> | undefined;
   #lastHeartbeat: Promise<void> = Promise.resolve();
@@ -70,17 +73,45 @@ export class ChannelWriter {
   }
 
   async write(chunk: unknown): Promise<void> {
-    // the libraries of model providers yield `undefined` for an event without text
-    if (chunk === undefined) return;
+    // the libraries of model providers yield these for an event without text, which must not delay the first word
+    if (chunk === undefined || chunk === '') return;
+    if (typeof chunk === 'string' && chunk.length <= FITTING_LENGTH_MAX) {
+      this.#bytes.flush();
+      this.#text.add(chunk);
+    } else if (chunk instanceof Uint8Array && chunk.length <= FITTING_LENGTH_MAX) {
+      this.#text.flush();
+      // a copy, because the app may reuse its buffer while the chunk waits
+      this.#bytes.add(new Uint8Array(chunk));
+    } else {
+      this.#flush();
+      await this.#writeUnbatched(chunk);
+    }
+    while (this.#messages.length > IN_FLIGHT_MAX) await this.#messages.shift();
+  }
+
+  #flush(): void {
+    this.#text.flush();
+    this.#bytes.flush();
+  }
+
+  /** After a failure the batch is dropped, because it could follow a hole in the text. */
+  async #appendBatch(data: string | Uint8Array): Promise<void> {
+    if (!this.#isEnding) await this.#track(new Promise((resolve) => resolve(this.#link.append(data))));
+  }
+
+  #track(appended: Promise<unknown>): Promise<unknown> {
+    const stored = appended.catch((error: unknown) => this.#explain(error));
+    stored.then(
+      () => (this.#hasStored = true),
+      (error: unknown) => this.#fail(error),
+    );
+    this.#messages.push(stored);
+    return stored;
+  }
+
+  async #writeUnbatched(chunk: unknown): Promise<void> {
     try {
-      const stored = this.#link
-        .append(chunk, PUBLIC_LIMITS.dataBytesMax)
-        .catch((error: unknown) => this.#explain(error));
-      stored.then(
-        () => (this.#hasStored = true),
-        (error: unknown) => this.#fail(error),
-      );
-      this.#chunks.push(stored);
+      void this.#track(this.#link.append(chunk, PUBLIC_LIMITS.dataBytesMax));
     } catch (error) {
       if (codeOf(error) !== 'too-large') {
         this.#fail(error);
@@ -90,7 +121,6 @@ export class ChannelWriter {
       if (halves === undefined) return this.#writeLarge(chunk);
       for (const half of halves) if (!this.#isEnding) await this.write(half);
     }
-    if (this.#chunks.length > IN_FLIGHT_MAX) await this.#chunks.shift();
   }
 
   /** Waits for the answer, because the nodes may refuse the chunk, and later ones must not be stored without it. */
@@ -105,12 +135,14 @@ export class ChannelWriter {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#chunks);
+    this.#flush();
+    await Promise.all(this.#messages);
     await this.#end(null, true);
   }
 
   /** Succeeds if the channel has already ended, because an error would replace the reason with which the pipe rejects. */
   async abort(reason: unknown): Promise<void> {
+    this.#flush();
     await this.#end(reasonOf(reason), 'error').catch((error: unknown) => {
       if (this.#whyEnded === undefined) throw error;
     });
@@ -118,7 +150,7 @@ export class ChannelWriter {
 
   async #end(data: string | null, end: true | 'error'): Promise<void> {
     this.#isEnding = true;
-    await Promise.allSettled(this.#chunks);
+    await Promise.allSettled(this.#messages);
     try {
       await this.#link.end(data, end).catch((error: unknown) => this.#explain(error));
       await this.#leave();
@@ -216,8 +248,19 @@ function codeOf(error: unknown): string {
 /** Readers see the reason. Only a text or a `HalodError` is meant for them; other errors may come from a provider or a database, and name an account. */
 function reasonOf(reason: unknown): string {
   const text = reason instanceof HalodError ? reason.message : reason;
-  if (typeof text === 'string') return text.slice(0, REASON_CHARACTERS_MAX);
+  // a reason that is too large for a message would leave the channel open
+  if (typeof text === 'string') return text.slice(0, FITTING_LENGTH_MAX);
   return reason === undefined ? 'aborted' : 'the stream has failed';
+}
+
+function concat(parts: readonly Uint8Array[]): Uint8Array {
+  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
 }
 
 /** Only text and bytes can be split. */

@@ -22,8 +22,8 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   // from the client only the type `Register`
   index: ['base', 'wire', 'reader', 'core', 'config', 'node', 'client'],
   token: ['node'],
-  // If an adapter needs something that the public API lacks, add it to that API.
-  adapters: ['index', 'client', 'libraries'],
+  // If an adapter needs something that the public API lacks, add it to that API. From writer, they take only the batching.
+  adapters: ['index', 'client', 'libraries', 'writer'],
   // From core and node, the console imports only types. Its page loads most of the client's code from the node.
   console: ['base', 'client', 'core', 'wire', 'node'],
   cli: ['base', 'wire', 'reader', 'config', 'client', 'core', 'index', 'node'],

@@ -1,9 +1,8 @@
 /** Writes the lines of an answer into its segments. Each is a `writable`, so a user can stop it, and it fails if the server dies. */
+import { BATCH_MS } from '../../writer/batcher.js';
 import type { AnswerLine, AnswerPrompt } from './format.js';
 import type { LineQueue } from './line-queue.js';
 
-/** Chunks within this time share a message. */
-const BATCH_MS = 40;
 /** A character of JSON takes up to three bytes, so these stay below the defaults of 64 KiB, 1 MiB and 1,000 messages. */
 const MESSAGE_CHARACTERS_MAX = 16_000;
 /** A multiple of the limit above, so that the length of a prompt tells how many segments it fills. */
@@ -43,6 +42,7 @@ export class AnswerWriter {
   }
 }
 
+/** Takes lines at the pace of a `writable`, so that they wait in the queue, where the deltas of a text become one line. */
 async function* batchesOf(queue: LineQueue): AsyncGenerator<string> {
   for (;;) {
     const lines = await queue.take();

@@ -49,12 +49,47 @@ for (const kind of ['node', 'publisher'] as const) {
     }
   });
 
-  test(`${kind}: an undefined chunk is skipped`, async (t) => {
+  test(`${kind}: undefined and empty chunks are skipped`, async (t) => {
     const { open, stored } = await setUp(t, kind);
     const writer = open('answer');
-    for (const chunk of [undefined, 'a', undefined, 'b']) await writer.write(chunk);
+    for (const chunk of [undefined, '', 'a', undefined, 'b']) await writer.write(chunk);
     await writer.close();
     t.deepEqual(await stored('answer'), ['a', 'b', null]);
+  });
+
+  test(`${kind}: the first chunk has its own message, and text or bytes that follow together share one`, async (t) => {
+    const { open, stored } = await setUp(t, kind);
+    const writer = open('answer');
+    const bytes = (...values: number[]) => Buffer.from(values);
+    for (const chunk of ['a', 'b', 'c', { n: 1 }, { n: 2 }, 'd', bytes(1), bytes(2), bytes(3), 'e', 'f'])
+      await writer.write(chunk);
+    await writer.close();
+    const messages = (await stored('answer')).map((data) => (data instanceof Uint8Array ? [...data] : data));
+    t.deepEqual(messages, ['a', 'bc', { n: 1 }, { n: 2 }, 'd', [1], [2, 3], 'ef', null]);
+  });
+
+  test(`${kind}: waiting text is stored without a further chunk, and before an abort`, async (t) => {
+    const { node, open, stored } = await setUp(t, kind);
+    const writer = open('answer');
+    for (const chunk of ['a', 'b']) await writer.write(chunk);
+    for await (const { data } of node.subscribe('answer', { after: 'start' })) if (data === 'b') break;
+    for (const chunk of ['c', 'd']) await writer.write(chunk);
+    await writer.abort('quota');
+    t.is((await stored('answer')).join(''), 'abcdquota');
+  });
+
+  test(`${kind}: joined chunks fit into messages, and a buffer may be reused`, async (t) => {
+    const { open, stored } = await setUp(t, kind);
+    const [text, bytes, buffer] = [open('text'), open('bytes'), new Uint8Array(1_000)];
+    const numbers = Array.from({ length: 200 }, (_, i) => i);
+    // JSON needs six bytes for each of these characters
+    const texts = numbers.map((i) => `${i}${'\u0001'.repeat(1_000)}`);
+    for (const chunk of texts) await text.write(chunk);
+    for (const i of numbers) await bytes.write(buffer.fill(i));
+    await Promise.all([text.close(), bytes.close()]);
+    t.is((await stored('text')).join(''), texts.join(''));
+    const parts = (await stored('bytes')).slice(0, -1) as Uint8Array[];
+    t.true(Buffer.concat(parts).equals(Buffer.concat(numbers.map((i) => Buffer.alloc(1_000, i)))));
   });
 
   test(`${kind}: large text and bytes are split, but characters and objects are not`, async (t) => {
@@ -95,4 +130,20 @@ test('a writer that cannot ask who ended its channel reports a stop only if the 
     const sink = new ChannelWriter('answer', { append: refuse, end: refuse, heartbeat, leave: async () => {} });
     await t.throwsAsync(new WritableStream(sink).close(), { code });
   }
+});
+
+test('text that waits behind a failed message is not stored', async (t) => {
+  const [first, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const sent: unknown[] = [];
+  const append = (chunk: unknown): Promise<void> => {
+    sent.push(chunk);
+    return first.promise;
+  };
+  const link = { append, end: async () => ended.resolve(), heartbeat: async () => {}, leave: async () => {} };
+  const writer = new WritableStream(new ChannelWriter('answer', link)).getWriter();
+  for (const chunk of ['a', 'b']) await writer.write(chunk);
+  first.reject(new HalodError('overloaded'));
+  await t.throwsAsync(writer.closed, { code: 'overloaded' });
+  await ended.promise;
+  t.deepEqual(sent, ['a']);
 });

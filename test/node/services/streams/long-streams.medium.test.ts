@@ -12,7 +12,8 @@ const apiKey = 'the api key of this test';
 const OPTIONS: CreateNodeOptions = { slots: 16, apiKey, authorize: () => true };
 const MIB = 1024 * 1024;
 
-const tokens = (count: number): string[] => Array.from({ length: count }, (_, i) => `w${i} `);
+/** Each token is in a list, because plain text would be joined into a few messages. */
+const tokens = (count: number): string[][] => Array.from({ length: count }, (_, i) => [`w${i} `]);
 
 async function write(stream: WritableStream<unknown>, chunks: readonly unknown[]): Promise<void> {
   const writer = stream.getWriter();
@@ -37,7 +38,7 @@ async function reload(t: ExecutionContext, node: Node, options: ClientOptions = 
 
 const held = (node: Node, channel = 'answer') => node.core.channels.store.channel(channel)!;
 
-const WRITERS: Record<string, (t: ExecutionContext, node: Node, chunks: string[]) => Promise<void>> = {
+const WRITERS: Record<string, (t: ExecutionContext, node: Node, chunks: string[][]) => Promise<void>> = {
   'a node': (_, node, chunks) => write(node.writable('answer', { as: 'ann' }), chunks),
   'a publisher': (t, node, chunks) => write(publisherOf(t, node).writable('answer'), chunks),
   'a publisher for a user': (t, node, chunks) => write(publisherOf(t, node).writable('answer', { as: 'ann' }), chunks),

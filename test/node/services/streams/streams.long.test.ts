@@ -49,7 +49,8 @@ for (const kind of ['node', 'publisher'] as const) {
   test.serial(`${kind}: a stream has its chunks in order, its end, and nothing else`, async (t) => {
     const { open, login, nodes } = await setUp(t, kind);
     const writer = open('answer');
-    const chunks = Array.from({ length: 500 }, (_, i) => `${i} `);
+    // lists are not joined, so many messages are in flight
+    const chunks = Array.from({ length: 500 }, (_, i) => [`${i} `]);
     for (const chunk of chunks) await writer.write(chunk);
     await writer.close();
     t.is(await read(login('bob'), 'answer'), chunks.join(''));
