@@ -84,3 +84,44 @@ test('a value is read again while the cluster cannot answer', async (t) => {
   };
   t.is(await publisher.get('stream'), 'DONE');
 });
+
+const RESUMED = 'resumable-stream:rs:chunk:listener';
+
+test('the chunks of a resumed stream share messages, and arrive one by one', async (t) => {
+  const node = await startNode(t);
+  const { publisher, subscriber } = streamStore(node);
+  const seen: string[] = [];
+  await subscriber.subscribe(RESUMED, (message) => seen.push(message));
+  const words = Array.from({ length: 5_000 }, (_, i) => `word ${i}`);
+  const chunks = ['', 'hello \ud83d', '\ude00', ...words, 'x'.repeat(100_000), 'end'];
+  for (const chunk of chunks) await publisher.publish(RESUMED, chunk);
+  await until(() => seen.length === chunks.length, 'all chunks');
+  t.deepEqual(seen, chunks);
+  t.true((await node.history(privateName(RESUMED))).messages.length < 20);
+});
+
+test('once chunks could not be stored, no later ones are, and the publisher fails', async (t) => {
+  const node = await startNode(t);
+  const { publisher } = streamStore(node);
+  const { publish } = node;
+  node.publish = () => {
+    node.publish = publish;
+    return Promise.reject(new HalodError('timeout'));
+  };
+  const warning = once(node, 'warning');
+  await Promise.all(['lost', 'waiting'].map((chunk) => publisher.publish(RESUMED, chunk)));
+  t.regex((await warning)[0], /could not be sent/);
+  await t.throwsAsync(publisher.publish(RESUMED, 'later'), { code: 'timeout' });
+  t.deepEqual((await node.history(privateName(RESUMED))).messages, []);
+});
+
+test('a node that closes sends the chunks that still wait', async (t) => {
+  const nodes = await startCluster(t, 2);
+  const [{ publisher }, { subscriber }] = [streamStore(nodes[0]!), streamStore(nodes[1]!)];
+  const seen: string[] = [];
+  await subscriber.subscribe(RESUMED, (message) => seen.push(message));
+  for (const chunk of ['a', 'b', 'c']) await publisher.publish(RESUMED, chunk);
+  await nodes[0]!.close();
+  await until(() => seen.length === 3, 'all chunks');
+  t.deepEqual(seen, ['a', 'b', 'c']);
+});

@@ -6,7 +6,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { HalodError, History, Node } from '../../index.js';
 import { privateName } from '../private-name.js';
-import { hasLoneSurrogate, ValueChannel } from '../value-channel.js';
+import { ValueChannel } from '../value-channel.js';
+import { ChunkSender, sendTexts } from './chunk-sender.js';
 
 /** The Redis commands that `resumable-stream` calls on its publisher. */
 export interface StreamPublisher {
@@ -34,11 +35,15 @@ interface Change {
 const CHANGES_MAX = 1_000;
 const RETRY_FOR_MS = 30_000;
 const RETRY_DELAY_MS = 100;
+/** The package has this in the name of each channel that carries a resumed stream. */
+const CHUNK_CHANNEL = ':rs:chunk:';
 /** The error message of Redis, which the package checks for. */
 const NOT_A_NUMBER = 'ERR value is not an integer or out of range';
 
 export class NodePublisher implements StreamPublisher {
   readonly #node: Node;
+  /** Only for channels that have had a message just now. */
+  readonly #senders = new Map<string, ChunkSender>();
 
   constructor(node: Node) {
     this.#node = node;
@@ -46,11 +51,12 @@ export class NodePublisher implements StreamPublisher {
 
   async connect(): Promise<void> {}
 
-  async publish(channel: string, message: string): Promise<void> {
-    const values = new ValueChannel<unknown>(this.#node, channel);
-    // a chunk may end in the middle of an emoji, which only its JSON preserves
-    const exact = hasLoneSurrogate(message) ? [{ json: JSON.stringify(message) }] : [];
-    await Promise.all([...exact, message].map((value) => values.send(value)));
+  publish(channel: string, message: string): Promise<void> {
+    if (!channel.includes(CHUNK_CHANNEL)) return sendTexts(new ValueChannel(this.#node, channel), [message]);
+    const sender =
+      this.#senders.get(channel) ?? new ChunkSender(this.#node, channel, () => this.#senders.delete(channel));
+    this.#senders.set(channel, sender);
+    return sender.send(message);
   }
 
   async set(key: string, value: string, { EX: seconds }: { EX?: number } = {}): Promise<'OK'> {
