@@ -100,8 +100,8 @@ export type PresenceState = Readonly<Record<string, unknown>>;
 export interface PublishOptions {
   /**
    * An idempotency key: a channel stores only one message with this id, even if another process publishes it again.
-   * Messages with an id are sent one at a time, so each costs a round trip. The client's own retries need no id. By
-   * default, each message gets a unique id.
+   * Only a publisher with the API key sends several such messages to a channel at once; otherwise each costs a round
+   * trip. The client's own retries need no id. By default, each message gets a unique id.
    */
   readonly id?: string | undefined;
   /**

@@ -40,7 +40,7 @@ export interface OutgoingMessage extends PublishOptions {
   readonly channel: string;
   /** A JSON value or bytes, of up to the nodes' `messageSize`, which is 64 KiB by default. */
   readonly data: unknown;
-  /** The user whom readers see as the sender. It needs the API key. Like messages with an `id`, these are sent one at a time. */
+  /** The user whom readers see as the sender. It needs the API key. */
   readonly as?: string | undefined;
 }
 
@@ -168,9 +168,9 @@ export class Publisher {
   }
 
   /**
-   * Returns a stream that publishes each chunk as a message. Closing the stream ends the channel. If the stream is
-   * aborted or this process dies, subscribers receive an error. If a user stops the stream, it fails with `ended`. This
-   * method needs `apiKey`.
+   * Returns a stream that publishes its chunks. Text or bytes that arrive together share a message. Closing the stream
+   * ends the channel. If the stream is aborted or this process dies, subscribers receive an error. If a user stops the
+   * stream, it fails with `ended`. This method needs `apiKey`.
    * @throws HalodError `bad-channel`, `bad-request`
    */
   writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {

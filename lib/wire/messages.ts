@@ -30,6 +30,8 @@ export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden' | '
   readonly publisher?: string;
   /** 1, 2, 3 … without holes, by publisher session and channel. */
   readonly seq?: number;
+  /** Keeps unnumbered messages in order: it fails with `order` unless this node, as the owner, has accepted the one before it. */
+  readonly follows?: true;
   /** The user on whose behalf an app sends it. Clients may not set it. */
   readonly as?: string;
   /** Time since the first attempt. A node refuses an old retry of `seq` 1, because the producer state that would detect a duplicate may have expired. */
@@ -204,6 +206,8 @@ export type ServerMessage =
       spreadMs: number;
       /** The client of 1.0.0 sends keys and edits only to a node that says this. */
       keys?: true;
+      /** The node supports `follows` in publishes. Only apps are notified, because a hook would see a refused message twice. */
+      follows?: true;
       /** The largest data that the node accepts, in bytes. If it is absent, the limit is 64 KiB. */
       messageSize?: number;
     }

@@ -61,6 +61,7 @@ export class Connection {
   /** How long a busy node has asked the client to stay away. */
   retryAfterMs = 0;
   messageSize = 0;
+  supportsFollows: boolean | undefined;
   /** The user as whom the node serves this connection; '' if it is anonymous. */
   user = '';
   /** The node's id; '' until the node has stated it. */
@@ -126,6 +127,7 @@ export class Connection {
     this.user = m.user;
     this.nodeUrl = m.url || this.url;
     this.messageSize = m.messageSize ?? PUBLIC_LIMITS.dataBytesMax;
+    this.supportsFollows = m.follows;
     this.spreadMs = m.spreadMs;
     if (this.phase !== 'ready') this.phaseAt = now;
     this.phase = 'ready';

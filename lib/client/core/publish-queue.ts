@@ -2,6 +2,9 @@
  * The unanswered publishes to one channel. A publisher session is a random name under which the client numbers them 1, 2, 3 …
  * without holes, like a producer id in Kafka. The first publishes, the window, may be in flight, and the rest is queued. Once sent,
  * a number belongs to its message forever. Only a message that no node can have stored gets a new number, in a new session.
+ *
+ * Messages with an explicit id have no numbers. They keep their order as a chain: one frame at a time, in which each `follows` the
+ * one before it.
  */
 
 import type { ErrorBody } from '../../base/errors.js';
@@ -23,6 +26,8 @@ export class PendingPublish {
   publisher = '';
   /** Its number in that session; 0 while it is queued, and always if it has an explicit id. */
   seq = 0;
+  /** Whether its last attempt was behind another message in a chain. */
+  follows = false;
   /** When it was first sent with its current number; 0 before that. */
   firstSentAt = 0;
   /** True while no earlier attempt can have stored it. The attempt in flight, if any, is not considered. */
@@ -60,6 +65,7 @@ export class PendingPublish {
       ...this.item,
       ...(seq > 0 && { publisher, seq }),
       ...(this.id !== undefined && { id: this.id }),
+      ...(this.follows && { follows: true }),
       ...(ageMs > 0 && { ageMs }),
     };
   }
@@ -94,6 +100,8 @@ export class PublishQueue {
   isBroken = false;
   /** The publish whose error without `retry` has broken the session. */
   firstRefused: PendingPublish | undefined;
+  /** Whether its connection takes chains. If not, messages with an explicit id are sent one at a time. */
+  mayChain = false;
   #lastSeq = 0;
   /** The queued publishes begin at index `#queuedFrom`. Removing each one from the array would be slow. */
   #queued: PendingPublish[] = [];
@@ -117,9 +125,9 @@ export class PublishQueue {
   }
 
   /**
-   * Whether the next queued publish may be sent now. One with an explicit id has no number to keep it in order, so it
-   * is sent alone. Nothing is sent behind one with `ifAbsent`, because that is often refused: the node would then hold
-   * back the later publishes, and its answer, while it waits for the refused number.
+   * Whether the next queued publish may be sent now. Nothing orders numbered publishes and a chain, so they do not
+   * share the window. Nothing is sent behind one with `ifAbsent`, because that is often refused: the node would then
+   * hold back the later publishes, and its answer, while it waits for the refused number.
    */
   get hasNext(): boolean {
     const { length } = this.window;
@@ -127,7 +135,7 @@ export class PublishQueue {
     const last = this.window[length - 1];
     if (!last) return true;
     const next = this.#queued[this.#queuedFrom]!;
-    return !next.hasExplicitId && !last.hasExplicitId && !last.item.ifAbsent;
+    return !last.item.ifAbsent && (next.hasExplicitId ? last.hasExplicitId && this.mayChain : !last.hasExplicitId);
   }
 
   /** Moves the next queued publish into the window, with the next number unless it has an explicit id. */

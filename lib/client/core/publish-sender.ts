@@ -113,8 +113,15 @@ export class PublishSender {
     this.#schedule(queue);
   }
 
-  /** Sends all publishes that may be sent now. `route` returns the connection for a channel, or null if there is none now. */
-  flush(route: (channel: string) => Connection | null, now: number): void {
+  /**
+   * Sends all publishes that may be sent now. `route` returns the connection for a channel, or null if there is none now.
+   * `takesChains` says whether that connection accepts messages with `follows` for the channel.
+   */
+  flush(
+    route: (channel: string) => Connection | null,
+    now: number,
+    takesChains?: (conn: Connection, channel: string) => boolean,
+  ): void {
     this.#flushRequested = false;
     const ephemerals = this.#draftEphemerals(route, now);
     const drafts = new Map<ConnectionId, FrameDraft>();
@@ -126,10 +133,17 @@ export class PublishSender {
       }
       const conn = route(queue.channel);
       if (!conn) continue;
+      queue.mayChain = !!takesChains?.(conn, queue.channel);
       this.#fillWindow(queue);
       let isHeldBack = false;
-      for (const publish of queue.window) {
+      for (const [i, publish] of queue.window.entries()) {
         if (publish.state !== 'waiting' || queue.isBroken) continue;
+        publish.follows = publish.hasExplicitId && i > 0;
+        if (publish.follows) {
+          // a chain ends with its frame, and the rest waits for the answer
+          const draft = queue.mayChain && drafts.get(conn.id);
+          if (!draft || draft.publishes.at(-1) !== queue.window[i - 1] || !fits(publish, draft)) break;
+        }
         isHeldBack = room <= 0 && publish.pacedChars > 0;
         if (isHeldBack) break;
         room -= publish.pacedChars;
@@ -270,8 +284,7 @@ export class PublishSender {
     // stand-in connection, whose id is the negated limit, and whose frames fail locally.
     const conn = publish.item.data.length > c.messageSize ? -c.messageSize : c.id;
     let draft = drafts.get(conn);
-    const isFull = draft?.publishes.length === CLIENT_LIMITS.frameMessagesMax;
-    if (draft && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
+    if (draft && !fits(publish, draft)) {
       this.#send(conn, draft, now);
       draft = undefined;
     }
@@ -307,6 +320,11 @@ export class PublishSender {
       return this.#removeAndEnd(queue, publish, outcome);
     }
     const { error } = outcome;
+    // the chain has broken before this message, and the message that broke it decides whether to back off
+    if (publish.follows && error.code === 'order') {
+      publish.state = 'waiting';
+      return;
+    }
     publish.lastError = error;
     const isStuck = error.code === 'order' && publish === queue.window[0];
     publish.stuckSince = isStuck ? Math.min(publish.stuckSince, now) : NEVER;
@@ -458,6 +476,10 @@ export class PublishSender {
     this.#windowChars -= publish.chars;
     publish.end(outcome);
   }
+}
+
+function fits(publish: PendingPublish, { publishes, chars }: FrameDraft): boolean {
+  return publishes.length < CLIENT_LIMITS.frameMessagesMax && chars + publish.chars <= CLIENT_LIMITS.frameCharsMax;
 }
 
 function decayed(chars: number, ageMs: number): number {

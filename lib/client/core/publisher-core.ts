@@ -24,7 +24,7 @@ const OWNER_CONNECT_MS = 250;
 export interface ClusterTable {
   readonly iteration: string;
   readonly slots: number;
-  readonly nodes: readonly { readonly url: string; readonly state: string }[];
+  readonly nodes: readonly { readonly id: string; readonly url: string; readonly state: string }[];
   /** owners[slot] is an index into `nodes`, or -1 if no node owns the slot. */
   readonly owners: readonly number[];
 }
@@ -72,12 +72,19 @@ export class PublisherCore extends BaseCore {
   }
 
   flush(now: number): void {
-    this.sender.flush((channel) => this.#route(channel, now), now);
+    // any other node cannot know in time whether the owner accepts a message, so it would refuse those that follow
+    const takesChains = (c: Connection, channel: string): boolean =>
+      c.supportsFollows === true && !c.isOverHttp && c.node === this.#owner(channel)?.id;
+    this.sender.flush((channel) => this.#route(channel, now), now, takesChains);
   }
 
   ownerOf(channel: string): string | undefined {
+    return this.#owner(channel)?.url;
+  }
+
+  #owner(channel: string): ClusterTable['nodes'][number] | undefined {
     const table = this.#table;
-    return table?.nodes[table.owners[slotOf(channel, table.slots)] ?? -1]?.url;
+    return table?.nodes[table.owners[slotOf(channel, table.slots)] ?? -1];
   }
 
   /** `table` is undefined if the request failed. */

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
-import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../../lib/base/errors.js';
+import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, type ErrorCode, HalodError } from '../../../lib/base/errors.js';
 import { TIMEOUTS } from '../../../lib/base/timeouts.js';
 import { CLIENT_LIMITS } from '../../../lib/client/core/limits.js';
 import { type ClusterTable, PublisherCore, type PublisherPorts } from '../../../lib/client/core/publisher-core.js';
@@ -29,7 +29,7 @@ const REFETCH_MS = 400;
 /** `ownerOf` returns the URL of the slot's owner. */
 function table(ownerOf: (slot: number) => string, iteration = 'i1'): ClusterTable {
   const owners = Array.from({ length: SLOTS }, (_, slot) => NODES.indexOf(ownerOf(slot)));
-  return { iteration, slots: SLOTS, nodes: NODES.map((url) => ({ url, state: 'alive' })), owners };
+  return { iteration, slots: SLOTS, nodes: NODES.map((url) => ({ id: url, url, state: 'alive' })), owners };
 }
 
 /** A publisher's core with virtual time and a fake network that the test controls. */
@@ -97,11 +97,11 @@ class PublisherScript implements PublisherPorts {
   }
 
   /** Opens the connection to this address, and answers its `connect` with `connected`. */
-  accept(url: string): FakeConnection {
+  accept(url: string, more: { follows?: true } = {}): FakeConnection {
     const connection = this.connectionTo(url)!;
     this.core.onOpen(connection.id, this.now);
     const connected = { type: 'connected', node: url, url, user: '', iteration: 'i1', pingMs: 25_000 } as const;
-    this.core.onMessage(connection.id, { ...connected, next: [], spreadMs: 0 }, this.now);
+    this.core.onMessage(connection.id, { ...connected, next: [], spreadMs: 0, ...more }, this.now);
     this.flush();
     return connection;
   }
@@ -116,6 +116,34 @@ class PublisherScript implements PublisherPorts {
     this.core.publish({ channel, data: '1' }, (outcome) => (result.outcome = outcome), this.now);
     this.flush();
     return result;
+  }
+
+  /** Publishes a message with each id, all in one turn. Returns the outcomes so far, as `<id> stored` or `<id> <code>`. */
+  publishIds(ids: readonly string[], data = '1'): string[] {
+    const outcomes: string[] = [];
+    for (const id of ids) {
+      const done = (outcome: PublishOutcome) =>
+        outcomes.push(`${id} ${'error' in outcome ? outcome.error.code : 'stored'}`);
+      this.core.publish({ channel: 'room', data, id }, done, this.now);
+    }
+    this.flush();
+    return outcomes;
+  }
+
+  /** The ids in each unanswered frame, with `>` before those that follow another, as in `a>b`. */
+  chainsTo(url: string): string[] {
+    const chainOf = ({ messages }: Frame) => messages.map(({ id, follows }) => `${follows ? '>' : ' '}${id}`).join('');
+    return this.framesTo(url).map((frame) => chainOf(frame).trim());
+  }
+
+  /** Answers the only unanswered frame. */
+  answerWith(url: string, ...codes: (ErrorCode | 'stored')[]): void {
+    const [{ ref }] = this.framesTo(url) as [Frame];
+    const stored = { id: '', channel: 'room', position: '1~', copies: 3 };
+    const results = codes.map((code) => (code === 'stored' ? stored : { error: new HalodError(code).toBody() }));
+    this.connectionTo(url)!.sent.length = 0;
+    this.core.onMessage(this.connectionTo(url)!.id, { type: 'published', ref, results }, this.now);
+    this.flush();
   }
 
   /** The unanswered publish frames on the connection to this address. */
@@ -316,3 +344,80 @@ test('gives up and names the token if the node finds the first frame too large',
   s.core.onClose(id, 1009, 'the frame is larger than 8192 bytes', s.now);
   t.like(s.refusals, [{ code: 'too-large', message: 'the token is too long' }]);
 });
+
+const A = 'http://a';
+
+/** The publisher is connected to node `a`, which owns all channels and supports `follows`. */
+function atOwner(): PublisherScript {
+  const s = new PublisherScript();
+  s.accept(A, { follows: true });
+  s.receiveTable(table(() => A));
+  return s;
+}
+
+test('messages with ids go to the owner as a chain, and later ones wait for its answer', (t) => {
+  const s = atOwner();
+  s.publishIds(['a', 'b', 'c']);
+  s.publishIds(['d', 'e']);
+  t.deepEqual(s.chainsTo(A), ['a>b>c']);
+  s.answer(A);
+  t.deepEqual(s.chainsTo(A), ['d>e']);
+});
+
+test('a chain that exceeds a frame continues after the answer', (t) => {
+  const s = atOwner();
+  const data = JSON.stringify('x'.repeat(CLIENT_LIMITS.frameCharsMax / 5));
+  s.publishIds(['a', 'b', 'c', 'd', 'e', 'f'], data);
+  t.deepEqual(s.chainsTo(A), ['a>b>c>d']);
+  s.answer(A);
+  t.deepEqual(s.chainsTo(A), ['e>f']);
+});
+
+test('after a temporary refusal, a chain continues with the refused message', (t) => {
+  const s = atOwner();
+  const outcomes = s.publishIds(['a', 'b', 'c']);
+  s.answerWith(A, 'stored', 'overloaded', 'order');
+  s.publishIds(['d']);
+  t.deepEqual(s.chainsTo(A), []);
+  s.advance(CLIENT_LIMITS.retryBaseMs);
+  t.deepEqual(s.chainsTo(A), ['b>c>d']);
+  t.deepEqual(outcomes, ['a stored']);
+});
+
+test('after a final refusal, the rest of a chain is sent at once', (t) => {
+  const s = atOwner();
+  const outcomes = s.publishIds(['a', 'b', 'c']);
+  s.answerWith(A, 'deleted', 'order', 'order');
+  t.deepEqual(s.chainsTo(A), ['b>c']);
+  s.answer(A);
+  t.deepEqual(outcomes, ['a deleted', 'b stored', 'c stored']);
+});
+
+test('a numbered message does not overtake a chain, and is not overtaken by one', (t) => {
+  const s = atOwner();
+  s.publishIds(['a', 'b']);
+  s.publish('room');
+  s.publishIds(['c', 'd']);
+  for (const frame of ['a>b', 'undefined', 'c>d']) {
+    t.deepEqual(s.chainsTo(A), [frame]);
+    s.answer(A);
+  }
+});
+
+for (const [node, follows, owner] of [
+  ['does not support chains', {}, A],
+  ['is not the owner', { follows: true }, 'http://b'],
+] as const) {
+  test(`a chain is resent one message at a time to a node that ${node}`, (t) => {
+    const s = atOwner();
+    s.publishIds(['a', 'b']);
+    s.core.onClose(s.connectionTo(A)!.id, CLOSED_ABNORMALLY, '', s.now);
+    s.receiveTable(table(() => owner));
+    s.advance(CLIENT_LIMITS.backoffBaseMs + REFETCH_MS);
+    s.accept(A, follows);
+    for (const id of ['a', 'b']) {
+      t.deepEqual(s.chainsTo(A), [id]);
+      s.answer(A);
+    }
+  });
+}
