@@ -25,13 +25,17 @@ from ._calls import ask_app_again, publish_message, read_history
 from ._event_loop import LoopRuntime
 from ._loop_subscription import LoopSubscription
 from ._nodes import Nodes
-from ._pool import HAS_HTTPX, IDLE_MAX
+from ._pool import HAS_HTTPX
+from ._publish_batches import PublishBatches
 from ._reader import Reader, start_of
 from ._runtime import T
 from ._types import Message, Published, Refreshed, WorkContext
 from ._wire import JsonDefault
 from ._worker import Worker, WorkOptions
 from ._writer import ChannelWriter
+
+# An app may gather any number of publishes, and each that is under way holds its JSON and retries on its own.
+_PUBLISHES_MAX = 512
 
 
 class _InLoop:
@@ -40,8 +44,8 @@ class _InLoop:
     def __init__(self, urls: list[str], key: object, json_default: JsonDefault | None) -> None:
         self.runtime = LoopRuntime()
         self.nodes = Nodes(self.runtime, urls, key, json_default)
-        # each publish needs a connection, and an app may gather thousands
-        self.publishes = asyncio.Semaphore(IDLE_MAX)
+        self.batches = PublishBatches(self.nodes)
+        self.publishes = asyncio.Semaphore(_PUBLISHES_MAX)
         self.subscriptions: weakref.WeakSet[LoopSubscription] = weakref.WeakSet()
 
 
@@ -73,12 +77,12 @@ class AsyncHalod:
             await asyncio.gather(here.runtime.close(), *(each.close_and_wait() for each in here.subscriptions))
 
     async def publish(self, channel: str, data: Any, id: str | None = None, patience: float = 30, **more: Any) -> Published:
-        """Like `Halod.publish`. Up to 32 calls are under way at once, and further ones wait."""
+        """Like `Halod.publish`. Concurrent calls share requests. Up to 512 are under way at once, and further ones wait."""
         warn_of_unknown("publish", more, PUBLISH_FIELDS)
         here, deadline = self._here(), time.monotonic() + patience
         fields = {"channel": channel, "data": data, "id": id, **more}
         async with here.publishes:
-            return await publish_message(here.nodes, fields, deadline - time.monotonic())
+            return await publish_message(here.nodes, fields, deadline - time.monotonic(), here.batches.call)
 
     async def history(self, channel: str, *, on_gap: Callable[[str, str], object] | None = None, **query: Any) -> list[Message]:
         """Like `Halod.history`."""

@@ -24,7 +24,10 @@ _TEMPORARY_REFUSALS = ("copies", "draining", "order", "overloaded", "starting", 
 _REFUSALS_OF_ONE_ATTEMPT = (*_TEMPORARY_REFUSALS, "forbidden", "unauthorized")
 
 
-async def publish_message(nodes: Nodes, fields: dict[str, Any], patience: float) -> Published:
+async def publish_message(
+    nodes: Nodes, fields: dict[str, Any], patience: float, call: Callable[..., Awaitable[Any]] | None = None
+) -> Published:
+    """`call` makes each attempt in place of `nodes.call`."""
     body = {**fields, "id": fields.get("id") or str(uuid.uuid4())}
     began, timeout = time.monotonic(), SUSPECT_S
     backoff, log = Backoff(len(nodes.urls)), RetryLog("a publish", len(nodes.urls))
@@ -34,7 +37,7 @@ async def publish_message(nodes: Nodes, fields: dict[str, Any], patience: float)
     while True:
         url = nodes.urls[0]
         try:
-            return cast(Published, await nodes.call("POST", f"{url}/v1/publish", timeout, body))
+            return cast(Published, await (call or nodes.call)("POST", f"{url}/v1/publish", timeout, body))
         except BROKEN as error:
             failure = HalodError("unreachable", str(error), retry=True)
             failure.__cause__ = error

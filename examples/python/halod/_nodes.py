@@ -60,6 +60,9 @@ class Nodes:
     ) -> Any:
         request = await self.request(method, url, timeout, body)
         request.headers.update(headers or {})
+        return await self.answer_to(request, hedge)
+
+    async def answer_to(self, request: Request, hedge: float = math.inf) -> Any:
         return await _json_of(await self.open(request, hedge))
 
     async def greet(self, url: str, is_stopped: Callable[[], bool]) -> Any:
