@@ -36,6 +36,7 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
   },
   { title: 'Listen for `error` instead of catching `too-many` from `subscribe`.' },
   { title: 'Read `error` from `useMessages`.' },
+  { title: 'Write objects to a `writable` if readers need each chunk by itself.' },
   { title: 'Let your sources save their position.' },
   { title: 'Replace `node.share`.', removes: ['export halod Node.share'] },
   {

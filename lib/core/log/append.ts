@@ -21,12 +21,14 @@ export interface AppendRequest extends NewMessage {
   readonly firstTriedAt: number;
   /** Only for ephemeral messages: the one node whose readers get it. By default readers on all nodes do. */
   readonly toNode?: NodeId | undefined;
+  /** Called if this node, as the owner, appends the message or finds that it has it. The commit comes later. */
+  readonly onAccepted?: (() => void) | undefined;
   /** Answers the publisher. Called once, synchronously or later. */
   readonly done: (result: AppendResult) => void;
 }
 
 /** A publish that has reached the owner of its channel. */
-export interface EntryRequest extends Pick<AppendRequest, 'firstTriedAt' | 'done'> {
+export interface EntryRequest extends Pick<AppendRequest, 'firstTriedAt' | 'onAccepted' | 'done'> {
   readonly entry: Entry;
   /** A node has read it right after a stall, so it may have waited in a socket before `firstTriedAt`. */
   readonly followsStall?: boolean;

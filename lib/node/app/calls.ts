@@ -213,9 +213,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /**
-   * Returns a stream that publishes each chunk as a message. Closing the stream ends the channel and its subscriptions.
-   * If the stream is aborted or this process dies, subscribers receive an error. If a user stops the stream, it fails
-   * with `ended`.
+   * Returns a stream that publishes its chunks. Text or bytes that arrive together share a message. Closing the stream
+   * ends the channel and its subscriptions. If the stream is aborted or this process dies, subscribers receive an error.
+   * If a user stops the stream, it fails with `ended`.
    * @throws HalodError `bad-channel`, `bad-request`
    * @example
    * ```ts

@@ -243,6 +243,7 @@ function readItem(item: unknown, dataOf: DataOf): PublishItem {
   if (publisher !== undefined) read.publisher = publisher;
   if (seq !== undefined) read.seq = seq;
   if (ageMs !== undefined) read.ageMs = ageMs;
+  if (item['follows'] === true) read.follows = true;
   if (kind !== undefined) read.kind = kind;
   if (as !== undefined) read.as = as;
   const keyFields = keyFieldsOf(item, kind);

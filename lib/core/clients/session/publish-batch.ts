@@ -1,5 +1,6 @@
 /** Publishes the messages of one frame or request. Each is checked and stored separately, and all are answered together. */
 
+import { plainError } from '../../../base/error-meanings.js';
 import type { HalodError } from '../../../base/errors.js';
 import type { AppendResult } from '../../../wire/entry/entry.js';
 import type { PublishItem, PublishOutcome } from '../../../wire/messages.js';
@@ -30,7 +31,7 @@ export function withAddedAge(items: readonly PublishItem[], waitedMs: number): P
 /** Publishes all items at once, because the next frame of a connection must not overtake this one. */
 export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, now: number): void {
   const batch = new Batch(items.length, ports);
-  for (let i = 0; i < items.length; i++) batch.publish(i, items[i]!, now);
+  for (let i = 0; i < items.length; i++) batch.publish(items, i, now);
 }
 
 /** Publishes in slices, so it is only for requests that later ones may overtake. */
@@ -38,7 +39,7 @@ export function* publishInSteps(items: readonly PublishItem[], ports: BatchPorts
   const batch = new Batch(items.length, ports);
   for (let i = 0; i < items.length; i++) {
     if (i > 0) yield items[i]!.channel === items[i - 1]!.channel ? COST.item : COST.send;
-    batch.publish(i, items[i]!, now());
+    batch.publish(items, i, now());
   }
 }
 
@@ -46,6 +47,8 @@ class Batch {
   readonly #ports: BatchPorts;
   readonly #outcomes: PublishOutcome[];
   #pendingCount: number;
+  /** The index of the message with `follows` whose predecessor this node has just accepted as its owner. */
+  #nextInChain = -1;
 
   constructor(count: number, ports: BatchPorts) {
     this.#ports = ports;
@@ -54,8 +57,9 @@ class Batch {
     if (count === 0) ports.onAnswered([]);
   }
 
-  publish(index: number, item: PublishItem, now: number): void {
+  publish(items: readonly PublishItem[], index: number, now: number): void {
     const ports = this.#ports;
+    const item = items[index]!;
     try {
       // the decoder marks an invalid item instead of throwing, so that the others are still published
       if (item.error !== undefined) throw item.error;
@@ -64,7 +68,9 @@ class Batch {
       if (!ports.mayPublish(item.channel)) throw publishForbidden(ports, item.channel);
       checkMayEnd(item, ports.grants);
       checkMayWriteChunk(item, ports.grants);
-      ports.publish(this.#requestOf(index, item, now), now);
+      if (item.follows && this.#nextInChain !== index) throw plainError('order');
+      const request = this.#requestOf(index, item, now);
+      ports.publish(items[index + 1]?.follows ? this.#withFollower(request, index + 1) : request, now);
     } catch (error) {
       this.#set(index, { error: ports.refusalOf(error).toBody() });
     }
@@ -79,6 +85,10 @@ class Batch {
     const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
     const tagged = taggedFieldsOf(item);
     return tagged === null ? request : Object.assign(request, tagged);
+  }
+
+  #withFollower(request: AppendRequest, follower: number): AppendRequest {
+    return Object.assign(request, { onAccepted: () => (this.#nextInChain = follower) });
   }
 
   /** In a method of its own, so that the closure does not keep the item in memory. */

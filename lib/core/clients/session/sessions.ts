@@ -125,6 +125,7 @@ export class Sessions implements SessionHost {
       next,
       spreadMs,
       keys: true,
+      ...(session.grants.isApp && { follows: true }),
       ...(this.parts.options.messageSize !== undefined && { messageSize: this.parts.options.messageSize }),
     };
   }

@@ -121,6 +121,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   owner: NodeId | null = null;
   attempts = 0;
   followsStall = false;
+  onAccepted: AppendRequest['onAccepted'];
   charge: PublishCharge | null = null;
   /** Whether the link to `sentTo` was open when this publish was last sent. */
   wasLinked = false;
@@ -280,6 +281,7 @@ export class PublishRouter {
     const slot = this.#parts.placement.slotOf(request.channel);
     const publish = new RoutedPublish(this, newEntry(request), request.done, slot, request.firstTriedAt, now);
     publish.followsStall = this.#parts.health.lease.followsStall(now);
+    publish.onAccepted = request.onAccepted;
     const { user } = request;
     const bytes = lengthOf(publish);
     if (!this.#byteShares.admits(user, bytes)) return request.done(OVERLOADED);

@@ -374,6 +374,7 @@ export class Owner {
     const workBytes = Math.round(this.#store.work.refusingBytes - workBefore);
     const address = log.recentAddress(log.end)!;
     this.#journal?.onAppended(address);
+    request.onAccepted?.();
     const publish = new WaitingPublish(request, channel, log, this.#store.entries.at(address), now, workBytes);
     this.#delivery.onAppended(publish);
     const forwarder = this.#copies.replicateNewEntry(log, request.ackDelegate?.node, now);
@@ -426,9 +427,11 @@ export class Owner {
     if (address === 'removed') {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());
+      request.onAccepted?.();
       return request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });
     }
     if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
+    request.onAccepted?.();
     const { log } = this.#store.entries.partAt(channel, address);
     this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now), now);
   }
