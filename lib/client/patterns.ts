@@ -16,7 +16,7 @@ import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientState } from './core/ports.js';
 import type { PatternListeners, PatternSubscription } from './pattern-subscription.js';
 
-/** With many patterns a client asks for at most 100 pages a second, a tenth of a user's default `--user-message-rate`. */
+/** With many busy patterns a client asks for at most 100 pages a second, a tenth of a user's default `--user-message-rate`. */
 const PACE_PER_PATTERN_MS = 10;
 const TOKEN_CHECK_MS = 50;
 
@@ -48,7 +48,9 @@ export function runPattern(
     ask: (request) => ask(request, calls, !isActive),
     ...listeners,
     isForApplication: calls.isForApplication,
-    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_PER_PATTERN_MS * openPatternsByClient.get(client)!),
+    paceMs: (isBusy) =>
+      Math.max(0, PACE_PER_PATTERN_MS * openPatternsByClient.get(client)! - PATTERN_PACE_MS) +
+      (isBusy ? PATTERN_PACE_MS : 0),
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));

@@ -3,6 +3,7 @@
  * item only when the application is ready for it, so the history on the nodes is its buffer.
  */
 
+import { Batching } from '../base/batching.js';
 import { HalodError } from '../base/errors.js';
 import { remember } from '../base/remember.js';
 import {
@@ -43,8 +44,8 @@ export interface PatternHost {
   emit<K extends keyof PatternEvents>(event: K, value: PatternEvents[K]): boolean;
   hasListener(event: keyof PatternEvents): boolean;
   isForApplication(message: WireMessage): boolean;
-  /** The least time from one request to the next, so that a busy pattern comes in fewer and larger pages. */
-  paceMs(): number;
+  /** The pause between pages. `isBusy`: a pause would make the pages fewer and larger. */
+  paceMs(isBusy: boolean): number;
 }
 
 type ItemEvent = 'message' | 'edited' | 'deleted' | 'ended' | 'gap';
@@ -57,10 +58,10 @@ export class PatternReader {
   readonly #recent = new Map<string, string>();
   /** The pages whose items the application has not received yet. */
   readonly #pages: PageAnswer[] = [];
+  readonly #batching = new Batching();
   readonly #sleepers: (() => void)[] = [];
   /** With `start`: the position at which the subscription began. `start` asks only for what is kept, so earlier gaps are not errors. */
   #startPosition: string | undefined;
-  #askedAt: number | undefined;
   #unclaimedTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(progress: PatternProgress, host: PatternHost) {
@@ -134,10 +135,15 @@ export class PatternReader {
 
   /** `wait`: for how many seconds the node may delay its answer while it has no message. */
   async #readPage(after: string, { wait = 0 } = {}): Promise<PageAnswer> {
-    const pauseMs = this.#askedAt === undefined ? 0 : this.#askedAt + this.#host.paceMs() - performance.now();
+    const batching = this.#batching;
+    const pauseMs = batching.lastAt + this.#host.paceMs(batching.shouldPause) - performance.now();
     if (pauseMs > 0) await pause(pauseMs);
-    this.#askedAt = performance.now();
-    return this.#ask({ channel: '', match: this.#progress.match, after, wait });
+    const askedAt = performance.now();
+    const page = await this.#ask({ channel: '', match: this.#progress.match, after, wait });
+    const { length } = page.messages;
+    // the round trip counts as part of the pause, so that a distant reader catches up no slower than it must
+    batching.onBatch(length, length > 1 ? askedAt : performance.now());
+    return page;
   }
 
   async #ask(request: PageQuestion): Promise<PageAnswer> {

@@ -13,7 +13,7 @@ import { readHistory } from '../process/core-queries.js';
 import { type PatternContext, PendingReads, readPageOrState, UNSERVED } from '../services/patterns/pages.js';
 import { emitIsolated } from './subscription.js';
 
-/** The least time between two requests for a page. */
+/** The pause between the pages of a busy pattern. */
 const PACE_MS = 2;
 
 type Events<T, Value> = { [Name in keyof PatternEvents<T, Value>]: [event: PatternEvents<T, Value>[Name]] } & {
@@ -54,7 +54,7 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
       emit: (event, value) => emitIsolated(this, event, value),
       hasListener: (event) => this.listenerCount(event) > 0,
       isForApplication: () => true,
-      paceMs: () => PACE_MS,
+      paceMs: (isBusy) => (isBusy ? PACE_MS : 0),
     });
     (this as EventEmitter).on('newListener', () => this.#reader.wake());
     this.#reader.start(options);

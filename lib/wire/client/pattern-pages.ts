@@ -10,7 +10,7 @@ import type { History } from '../queries.js';
 /** A request for a page waits at most this many seconds for messages, which is well within the client's `TIMEOUTS.queryMs`. */
 export const PATTERN_WAIT_S = 4;
 
-/** The minimum time between a reader's pages. A page costs a node as much as tens of messages, so a busy pattern is read in fewer, larger pages. */
+/** The pause between the pages of a busy pattern, which makes them fewer and larger. A page costs a node as much as tens of messages. */
 export const PATTERN_PACE_MS = 50;
 
 /** Without `match` it asks about one channel; with it, `channel` is ''. */

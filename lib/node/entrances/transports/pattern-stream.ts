@@ -1,6 +1,7 @@
 /** A pattern as server-sent events or NDJSON. Its session gives it the limits, revocations and drain of any other stream. */
 import type { ServerResponse } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
+import { Batching } from '../../../base/batching.js';
 import { StreamPositions } from '../../../core/clients/session/stream-positions.js';
 import { HistoryMessage } from '../../../wire/client/codec-json.js';
 import { itemsOf, PATTERN_PACE_MS, PATTERN_WAIT_S } from '../../../wire/client/pattern-pages.js';
@@ -22,6 +23,7 @@ const RETRY_MS = 250;
 export class PatternEventStream extends StreamConnection {
   readonly #reading: PatternReading;
   readonly #openedAt = Date.now();
+  readonly #batching = new Batching();
 
   constructor(
     response: ServerResponse,
@@ -52,7 +54,7 @@ export class PatternEventStream extends StreamConnection {
     this.#write('subscribed', position, JSON.stringify({ type: 'subscribed', match: this.#reading.match, position }));
     let writtenUpTo = this.#writePage(first, position);
     while (!this.isClosed) {
-      await setTimeout(PATTERN_PACE_MS);
+      if (this.#batching.shouldPause || this.isBehind || this.isInDebt) await setTimeout(PATTERN_PACE_MS);
       if (this.isBehind || this.isInDebt) continue;
       try {
         writtenUpTo = this.#writePage(await readPage(this.#reading, writtenUpTo, PATTERN_WAIT_S * 1_000), writtenUpTo);
@@ -74,6 +76,7 @@ export class PatternEventStream extends StreamConnection {
     const { position, messages, gap } = page;
     if (messages.length === 0 && !gap && position !== after)
       this.#write('position', position, JSON.stringify({ type: 'position', position }));
+    this.#batching.onBatch(messages.length, this.#reading.context.now());
     this.chargeAnswer(bytesPublishedBefore(page, this.#openedAt));
     return position;
   }
