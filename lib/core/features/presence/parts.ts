@@ -18,4 +18,6 @@ export interface PresenceParts extends CoreParts {
   /** Unlike `network`, it also reaches this node itself. Such messages wait for `handleOwnMessages`. */
   send(to: NodeId, message: PresenceMessage): void;
   handleOwnMessages(): void;
+  /** The next batch has one more change to send. */
+  onChange(): void;
 }

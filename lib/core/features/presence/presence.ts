@@ -7,6 +7,7 @@
  *   observer.ts       turns the changes of rosters into events for the app
  */
 
+import { Batching } from '../../../base/batching.js';
 import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
@@ -56,7 +57,11 @@ export class ChannelPresence {
   readonly #ownMessages = new Deque<PresenceMessage>();
   /** The backlog holds a round of `#sendDue` that has not ended. */
   #isSendingDue = false;
-  #hasStalledSinceBatch = false;
+  readonly #batching = new Batching();
+  #lastBatchAt = Number.NEGATIVE_INFINITY;
+  /** How many inputs have brought changes since the last batch, and when the latest came. */
+  #changes = 0;
+  #changedAt = 0;
 
   constructor(coreParts: CoreParts) {
     const { self, network, ports, slices, timers } = coreParts;
@@ -67,7 +72,7 @@ export class ChannelPresence {
     const handleOwnMessages = (): void => this.#handleOwnMessages();
     const backlog = new PresenceBacklog(slices, handleOwnMessages);
     const states = new ReaderStates(() => ports.wallNow(), self.slice(0, TAB_PREFIX_CHARS));
-    this.#parts = { ...coreParts, backlog, states, send, handleOwnMessages };
+    this.#parts = { ...coreParts, backlog, states, send, handleOwnMessages, onChange: () => this.#onChange() };
     this.#reports = new Reports(this.#parts);
     this.#rosters = new Rosters(this.#parts);
     this.#queries = {
@@ -77,17 +82,20 @@ export class ChannelPresence {
     this.#views = new RosterViews(this.#parts, this.#queries);
     const renew = slices.job(() => this.#renewAll(slices.now));
     timers.every(PRESENCE_TIMES.renewMs, () => renew(COST_PER_SHARE));
-    const hasChanges = (): boolean => this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
-    timers.every(PRESENCE_TIMES.batchMs, (now) => this.#sendBatch(now), hasChanges);
+    timers.whenDue(
+      () => this.#nextBatchAt(),
+      (now) => this.#sendBatch(now),
+    );
     const expireTabs = slices.job(() => this.#expireTabs(slices.now));
     timers.every(
       PRESENCE_TIMES.batchMs,
       () => expireTabs(COST_PER_SHARE),
       () => states.hasPaused,
     );
-    timers.stalls.watch(PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs, () => {
-      this.#hasStalledSinceBatch = true;
-    });
+    // timers run before sockets are read, so after a stall a user's next poll may still be unread
+    timers.stalls.watch(PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs, (now) =>
+      this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs),
+    );
     timers.whenDue(() => (this.#ownMessages.length > 0 ? slices.now : NEVER), handleOwnMessages);
   }
 
@@ -248,6 +256,8 @@ export class ChannelPresence {
         return;
       case 'readers':
       case 'readers-changed':
+        // the batch that sends this node's own report also sends the roster's changes
+        if (from !== this.#parts.self) this.#onChange();
         return this.#rosters.onReport(from, m, now);
       case 'roster':
       case 'roster-changed':
@@ -307,10 +317,23 @@ export class ChannelPresence {
 
   // time
 
+  #onChange(): void {
+    const { now } = this.#parts.slices;
+    if (this.#changes === 0 || now > this.#changedAt) this.#changes++;
+    this.#changedAt = now;
+  }
+
+  #nextBatchAt(): number {
+    const { batchMs } = PRESENCE_TIMES;
+    if (this.#changes > 0) return this.#batching.shouldPause ? this.#batching.lastAt + batchMs : this.#changedAt;
+    const isPending = this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
+    return isPending ? this.#lastBatchAt + batchMs : NEVER;
+  }
+
   #sendBatch(now: number): void {
-    // timers run before sockets are read, so after a stall a user's next poll may still be unread
-    if (this.#hasStalledSinceBatch) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
-    this.#hasStalledSinceBatch = false;
+    if (this.#changes > 0) this.#batching.onBatch(this.#changes, now);
+    this.#changes = 0;
+    this.#lastBatchAt = now;
     this.#reports.sendChanges();
     if (this.#isSendingDue) return;
     this.#isSendingDue = true;

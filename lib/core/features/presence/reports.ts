@@ -42,7 +42,7 @@ export class Reports {
     const local = this.#tracked.get(reader.channel);
     if (local === undefined) return this.#ended.onSubscribe(reader);
     local.add(reader);
-    this.#changed.add(local);
+    this.#onChange(local);
   }
 
   onUnsubscribe(reader: ClientReader): void {
@@ -50,7 +50,7 @@ export class Reports {
     const local = this.#tracked.get(reader.channel);
     const remove = (): void => {
       local?.remove(reader);
-      if (local !== undefined) this.#changed.add(local);
+      if (local !== undefined) this.#onChange(local);
     };
     // If this node owns the channel, a report that the user is on another node may wait in the backlog, and must be handled first.
     if (local?.owner === self && !backlog.isEmpty) backlog.addStep(remove, COST.item, 0);
@@ -62,13 +62,18 @@ export class Reports {
     if (local === undefined)
       return this.#ended.add(reader.channel, this.#parts.states.describe(reader.session.user, [reader]), now);
     local.onDisconnect(reader, now, end);
-    this.#changed.add(local);
+    this.#onChange(local);
   }
 
   onStateChange(channel: string, user: string): void {
     const local = this.#tracked.get(channel);
     local?.onStateChange(user);
-    if (local !== undefined) this.#changed.add(local);
+    if (local !== undefined) this.#onChange(local);
+  }
+
+  #onChange(local: LocalReaders): void {
+    this.#changed.add(local);
+    this.#parts.onChange();
   }
 
   /** The owner of the channel asks who reads it here. `version` is that of the last report that the owner has. */

@@ -4,6 +4,7 @@
  * some seconds, to find another node.
  */
 
+import { Batching } from '../../../base/batching.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../../wire/peer/presence.js';
@@ -97,6 +98,8 @@ export class Roster {
   /** '' until the roster was first sent. */
   #version = '';
   #nextChangesAt = 0;
+  readonly #batching = new Batching();
+  #reportsSinceChanges = 0;
   /** The first roster waits until then for the nodes in `#awaitedNodes`. */
   readonly #gatherUntil: number;
   readonly #settlesAtEarliest: number;
@@ -173,6 +176,7 @@ export class Roster {
   onReport(from: NodeId, m: RosterReport, now: number): boolean {
     const previous = this.#sources.get(from);
     if (m.type === 'readers-changed' && previous?.version !== m.after) return false;
+    this.#reportsSinceChanges++;
     // a complete report replaces all that the node has reported before
     const isReplacement = m.type === 'readers' && previous !== undefined;
     if (isReplacement) this.#round++;
@@ -352,11 +356,12 @@ export class Roster {
     const hasAnonymousChanged = this.#hasAnonymousChanged(now);
     this.#shownAnonymous = this.#countAnonymous(now);
     const changes = this.#takeChanges();
+    const reports = this.#reportsSinceChanges;
+    this.#reportsSinceChanges = 0;
     const haveUsersChanged = hasAny(changes.app) || this.#hasSkippedChanges;
     if (!haveUsersChanged && !hasAnonymousChanged) return;
     this.#hasSkippedChanges = false;
-    const { changesMs, changesPerUserMs } = PRESENCE_TIMES;
-    this.#nextChangesAt = now + Math.max(changesMs, changesPerUserMs * (this.#shownUsers + this.#shownAnonymous.app));
+    this.#delayNextChanges(reports, now);
     const part = this.#forClients;
     const isListed = fitsInList(this.#shownUsers, this.#isListed);
     if (isListed !== this.#isListed || fitsInList(part.count, part.isListed) !== part.isListed)
@@ -380,6 +385,15 @@ export class Roster {
       ...(!isSameForClients && { forClients }),
     };
     for (const node of this.#watchers.keys()) this.#parts.send(node, message);
+  }
+
+  #delayNextChanges(reports: number, now: number): void {
+    const { batchMs, changesMs, changesPerUserMs } = PRESENCE_TIMES;
+    const restMs = changesPerUserMs * (this.#shownUsers + this.#shownAnonymous.app);
+    this.#batching.onBatch(reports, now);
+    if (this.#batching.shouldPause || restMs >= changesMs) this.#nextChangesAt = now + Math.max(changesMs, restMs);
+    // a change that comes too early waits for the next batch, so later changes may use up to that much of the time since then
+    else this.#nextChangesAt = Math.max(this.#nextChangesAt, now - batchMs) + restMs;
   }
 
   /** Every reader uses presence, so messages need no separate part for clients. */

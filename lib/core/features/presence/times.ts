@@ -1,8 +1,8 @@
 /** Intervals and timeouts of presence, in milliseconds. */
 export const PRESENCE_TIMES = {
-  /** Nodes with readers, and the owner, collect changes for this long, and send them together. */
+  /** A node with many changes, as a reader's node or as an owner, collects them for this long, and sends them together. */
   batchMs: 50,
-  /** Clients that watch a user list get its changes at most this often. */
+  /** Clients that watch a user list with many changes get them at most this often. */
   changesMs: 100,
   /** In a large room the interval is this times the number of readers, so together they get at most 4,000 updates per second. */
   changesPerUserMs: 0.25,

@@ -289,6 +289,43 @@ test('many joins reach a client in few messages', (t) => {
   t.true(watcher.sink.ofType('members-changed').length <= 13, 'at most one message every 100 ms');
 });
 
+/** Ann and a watcher in a quiet room, each on a node that does not own it. */
+function startQuietRoom() {
+  const cluster = startCluster(3);
+  const [a, b] = cluster.nodes.filter(({ core }) => !core.homeOf('room').self);
+  const { session } = enter(cluster, a!, 'ann');
+  const { sink } = enter(cluster, b!, 'watcher');
+  cluster.run(2_000);
+  sink.sent.length = 0;
+  const setState = (state: number) => session.onMessage({ type: 'state', channel: 'room', state }, cluster.now);
+  return { cluster, setState, updates: () => sink.ofType('members-changed').flatMap(({ updated }) => updated) };
+}
+
+test('changes in a quiet room go out at once, also one after the other', (t) => {
+  const { cluster, setState, updates } = startQuietRoom();
+  for (let i = 0; i < 10; i++) {
+    setState(i);
+    cluster.runUntil(() => updates().length > i, 10);
+  }
+  t.like(updates().at(-1), { user: 'ann', state: 9 });
+});
+
+test('a state that changes 60 times a second reaches a client ten times a second', (t) => {
+  const { cluster, setState, updates } = startQuietRoom();
+  const changeForASecond = (): number => {
+    const before = updates().length;
+    for (let i = 0; i < 60; i++) {
+      setState(i);
+      cluster.run(1_000 / 60);
+    }
+    return updates().length - before;
+  };
+  changeForASecond();
+  t.true(changeForASecond() <= 10);
+  cluster.run(200);
+  t.like(updates().at(-1), { user: 'ann', state: 59 });
+});
+
 test('a state that is too large is refused, and a state for a channel that the client does not read is ignored', (t) => {
   const cluster = startCluster(1);
   const client = enter(cluster, cluster.nodes[0]!, 'alice', { state: 'x'.repeat(LIMITS.userStateBytesMax) });
