@@ -8,7 +8,7 @@ const QUIET_MS = 1_000;
  * In a run of batches with one event each, the sender pauses after the `first` ones, and after `probes` in each `period`. The probes
  * reveal a steady stream, whose events also come one by one as long as the sender does not pause.
  */
-const SINGLES = { first: 8, period: 32, probes: 2, afterQuiet: 16 } as const;
+const SINGLES = { first: 8, period: 32, probes: 2, afterQuiet: 24 } as const;
 
 export class Batching {
   /** The length of the present run of batches with one event. */

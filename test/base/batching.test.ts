@@ -42,7 +42,7 @@ function pausesIn(batching: Batching, count: number, from: number): number[] {
 }
 
 test('events that come one by one, although the sender pauses, rarely wait', (t) => {
-  t.deepEqual(pausesIn(new Batching(), 64, 0), [16, 17, 48, 49]);
+  t.deepEqual(pausesIn(new Batching(), 64, 0), [8, 9, 40, 41]);
 });
 
 test('a batch of several events makes the next ones wait, until a second has been quiet', (t) => {

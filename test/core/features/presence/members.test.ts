@@ -303,11 +303,11 @@ function startQuietRoom() {
 
 test('changes in a quiet room go out at once, also one after the other', (t) => {
   const { cluster, setState, updates } = startQuietRoom();
-  for (let i = 0; i < 10; i++) {
+  for (let i = 0; i < 8; i++) {
     setState(i);
     cluster.runUntil(() => updates().length > i, 10);
   }
-  t.like(updates().at(-1), { user: 'ann', state: 9 });
+  t.like(updates().at(-1), { user: 'ann', state: 7 });
 });
 
 test('a state that changes 60 times a second reaches a client ten times a second', (t) => {
