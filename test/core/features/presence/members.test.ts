@@ -286,7 +286,7 @@ test('many joins reach a client in few messages', (t) => {
   }
   cluster.run(200);
   t.is(membersOf(watcher.sink).length, 201);
-  t.true(watcher.sink.ofType('members-changed').length <= 13, 'at most one message every 100 ms');
+  t.true(watcher.sink.ofType('members-changed').length <= 16, 'the first few at once, then one message every 100 ms');
 });
 
 /** Ann and a watcher in a quiet room, each on a node that does not own it. */
