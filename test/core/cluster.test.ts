@@ -363,3 +363,17 @@ test('an error while a flood is committed reaches the flush of the turn, which s
   t.notThrows(() => Array.from({ length: 200 }, (_, i) => cluster.publish(node, '@ann', i)));
   t.throws(() => cluster.run(1), { message: 'a bug' });
 });
+
+test('a publish to an idle owner sets no timer that is due before its commit', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  cluster.run(4_000);
+  const owner = cluster.nodes.find(({ core }) => core.homeOf('room').self)!;
+  for (let i = 0; i < 10; i++) {
+    cluster.run(333);
+    const publish = cluster.publish(owner, 'room', i);
+    owner.core.flush(cluster.now);
+    t.true(owner.core.nextWakeAt() > cluster.now);
+    cluster.runUntil(() => publish.result?.ok === true, 10);
+  }
+});

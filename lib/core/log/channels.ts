@@ -9,7 +9,7 @@ import type { Hold } from '../../wire/peer/holds.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Table } from '../cluster/table/table.js';
 import { COST_PER_SHARE } from '../runtime/slices.js';
-import type { Timers } from '../runtime/timers.js';
+import { NEVER, NOT_URGENT, type Timers } from '../runtime/timers.js';
 import type { EntryRequest } from './append.js';
 import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable } from './faults/damage.js';
 import { type FaultNote, nameOf } from './faults/notes.js';
@@ -86,6 +86,8 @@ export class Channels {
   readonly #holdersRound: SlotRound;
   readonly #antiEntropyRound: SlotRound;
   #appendsSinceFlush = 0;
+  /** When waiting publishes are checked next. Nearly all are answered before, so they cost no wake-up. */
+  #timeoutCheckAt = 0;
   /** A peer has pushed entries since the last flush, so channels or memory may be over their limits. */
   #hasReceived = false;
   #earlyFlushError: Error | null = null;
@@ -315,6 +317,7 @@ export class Channels {
 
   /** Publishes to a channel of this node. If another node owns the channel, the answer is `moved`. */
   append(request: EntryRequest, now: number): void {
+    if (!this.#delivery.hasWaitingPublishes) this.#timeoutCheckAt = this.#ports.slices.now + TIMEOUT_CHECK_MS;
     this.#owner.append(request, now);
     if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.#flushEarly(now);
   }
@@ -427,8 +430,8 @@ export class Channels {
   }
 
   #startTimers(timers: Timers): void {
-    const hasWaitingPublishes = (): boolean => this.#delivery.hasWaitingPublishes;
-    timers.every(TIMEOUT_CHECK_MS, (now) => this.#checkWaitingPublishes(now), hasWaitingPublishes);
+    timers.every(TIMEOUT_CHECK_MS, (now) => this.#checkWaitingPublishes(now), NOT_URGENT);
+    timers.whenDue(() => (this.#delivery.hasWaitingPublishes ? this.#timeoutCheckAt : NEVER));
     timers.every(RETENTION_INTERVAL_MS, (now) => this.#sweep(now));
     timers.whenDue(() => this.copies.sendTimes.earliest);
     timers.whenDue(
@@ -440,6 +443,7 @@ export class Channels {
   }
 
   #checkWaitingPublishes(now: number): void {
+    this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;
     if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
     this.#delivery.expire(now);
     this.#owner.expireThrottled(now);
