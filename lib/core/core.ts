@@ -226,7 +226,7 @@ export class Core {
     this.#parts.patterns.scans.flush(now);
     this.#parts.repairs.flush(now);
     this.#parts.notes.flush();
-    if (this.#ownershipChanged) this.#onOwnershipChange(now);
+    if (this.#hasOwnershipChanged()) this.#onOwnershipChange(now);
     this.#parts.feeds.checkForLoss(this.channels.store.faults.lostUpTo, now);
     this.#parts.peerReaders.flush();
     this.#flushRequested = false;
@@ -236,7 +236,8 @@ export class Core {
     this.#parts.network.flush('all');
     this.slices.run(now);
     if (this.#planChanged) this.#onPlanChange(now);
-    if (this.channels.needsFlush(now) || this.#ownershipChanged || this.#parts.groups.hasChanged) this.#requestFlush();
+    if (this.channels.needsFlush(now) || this.#hasOwnershipChanged() || this.#parts.groups.hasChanged)
+      this.#requestFlush();
     this.#wakeAt = this.#parts.timers.nextAt;
   }
 
@@ -525,7 +526,7 @@ export class Core {
     if (this.#viewChanged) this.#onViewChange(now);
     if (this.membership.takeTableChange(now)) this.#adoptTable(now);
     if (this.#planChanged) this.#onPlanChange(now);
-    if (this.#ownershipChanged) this.#onOwnershipChange(now);
+    if (this.#hasOwnershipChanged()) this.#onOwnershipChange(now);
     this.#requestFlush();
   }
 
@@ -602,7 +603,7 @@ export class Core {
     if (changed !== null) this.#ports.savedMembership.write(changed);
   }
 
-  get #ownershipChanged(): boolean {
+  #hasOwnershipChanged(): boolean {
     return this.#tableChanged || this.#newlyServed.length > 0 || this.#becameReadable;
   }
 

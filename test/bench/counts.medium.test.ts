@@ -7,10 +7,10 @@ import type { MessageCounts } from '../../bench/counts/main.js';
 
 /** From `npm run bench -- counts`. Raise a figure only if the work is needed, and say why in the commit. */
 const RECORDED: Record<string, MessageCounts> = {
-  'with a number, at its owner': { calls: 1_190, bytes: 12_233 },
-  'as JSON, at any node': { calls: 1_786, bytes: 21_222 },
-  'alone in its turn': { calls: 2_534, bytes: 43_634 },
-  'to a room of 20': { calls: 2_042, bytes: 25_292 },
+  'with a number, at its owner': { calls: 1_190, bytes: 11_508 },
+  'as JSON, at any node': { calls: 1_785, bytes: 19_676 },
+  'alone in its turn': { calls: 2_484, bytes: 35_721 },
+  'to a room of 20': { calls: 2_035, bytes: 23_307 },
 };
 
 /** As shares of the recorded figures. Bytes are sampled, and differ between versions of Node.js. */

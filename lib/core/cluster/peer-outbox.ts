@@ -77,6 +77,8 @@ export class PeerOutbox {
 
 export function roughSize(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length;
-  if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + roughSize(item), 1);
-  return 4;
+  if (!Array.isArray(value)) return 4;
+  let size = 1;
+  for (let i = 0; i < value.length; i++) size += roughSize(value[i]);
+  return size;
 }

@@ -8,6 +8,7 @@ type OnStall = (now: number, beganAt: number) => void;
 
 export class StallClock {
   readonly #watchers: { readonly stallMs: number; readonly onStall: OnStall }[] = [];
+  #shortestStallMs = Number.POSITIVE_INFINITY;
   /** Infinite at first, so that the time before the first run is not a pause. */
   #ranAt = Number.POSITIVE_INFINITY;
 
@@ -16,6 +17,7 @@ export class StallClock {
     const beganAt = Math.max(this.#ranAt, dueAt);
     const pauseMs = Math.max(0, now - beganAt);
     this.#ranAt = now;
+    if (pauseMs < this.#shortestStallMs) return pauseMs;
     for (const { stallMs, onStall } of this.#watchers) if (pauseMs >= stallMs) onStall(now, beganAt);
     return pauseMs;
   }
@@ -28,6 +30,7 @@ export class StallClock {
   /** Calls `onStall` at the end of each pause of at least `stallMs`. */
   watch(stallMs: number, onStall: OnStall): void {
     this.#watchers.push({ stallMs, onStall });
+    this.#shortestStallMs = Math.min(this.#shortestStallMs, stallMs);
   }
 
   /** Returns a function that reads the time of the latest run, on a scale on which no pause exceeds `pauseMsMax`. */

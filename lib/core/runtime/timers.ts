@@ -14,7 +14,8 @@ export const NOT_URGENT = (): boolean => false;
 type Callback = (now: number) => void;
 
 interface RecurringTask {
-  readonly dueAt: () => number;
+  /** A plain time is cheaper to read, and `nextAt` reads all of them after each turn. */
+  dueAt: number | (() => number);
   readonly isUrgent: (() => boolean) | undefined;
   readonly run: Callback | undefined;
 }
@@ -50,12 +51,12 @@ export class Timers {
    * when another timer does. So a task with a short interval costs an idle node nothing.
    */
   every(ms: number, run: Callback, isUrgent?: () => boolean): void {
-    let dueAt = 0;
     const runAndRepeat = (now: number): void => {
-      dueAt = now + ms;
+      task.dueAt = now + ms;
       run(now);
     };
-    this.#recurring.push({ dueAt: () => dueAt, isUrgent, run: runAndRepeat });
+    const task = { dueAt: 0, isUrgent, run: runAndRepeat };
+    this.#recurring.push(task);
   }
 
   /**
@@ -68,8 +69,10 @@ export class Timers {
 
   get nextAt(): number {
     let nextAt = this.#queue.first?.at ?? NEVER;
-    for (const { dueAt, isUrgent } of this.#recurring) {
-      const at = dueAt();
+    for (let i = 0; i < this.#recurring.length; i++) {
+      const { dueAt, isUrgent } = this.#recurring[i]!;
+      if (isUrgent === NOT_URGENT) continue;
+      const at = typeof dueAt === 'number' ? dueAt : dueAt();
       if (at < nextAt && isUrgent?.() !== false) nextAt = at;
     }
     return nextAt;
@@ -79,7 +82,7 @@ export class Timers {
   run(): void {
     const { now } = this.#clock;
     this.stalls.onRunning(now);
-    for (const { dueAt, run } of this.#recurring) if (dueAt() <= now) run?.(now);
+    for (const { dueAt, run } of this.#recurring) if ((typeof dueAt === 'number' ? dueAt : dueAt()) <= now) run?.(now);
     const { lastOrder } = this.#queue;
     for (let timer = this.#queue.first; timer && timer.at <= now && timer.order <= lastOrder; timer = this.#queue.first)
       timer.fire(now);

@@ -112,7 +112,7 @@ export class EntryReader implements EntryBytes {
   readChecked(buffer: Buffer, start: number, end: number): this {
     this.readCheckedBody(buffer, start, end);
     if (this.s === 0 || this.previous < 0 || this.previous >= this.s) malformed('order');
-    if (this.#storedKind === 'ephemeral' || this.#storedKind === 'erased') malformed('kind');
+    if (this.#storedKind() === 'ephemeral' || this.#storedKind() === 'erased') malformed('kind');
     return this;
   }
 
@@ -128,7 +128,7 @@ export class EntryReader implements EntryBytes {
       malformed('names');
     if (!isNumbered && !(flags & HAS_EXPLICIT_ID)) malformed('id');
     // the kind may be 0 only if tagged fields follow
-    if (flags & HAS_KIND && this.#storedKind === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
+    if (flags & HAS_KIND && this.#storedKind() === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
     if (start + this.length - this.dataAt > LIMITS.entryDataBytesMax) malformed('data');
     return this;
   }
@@ -211,10 +211,10 @@ export class EntryReader implements EntryBytes {
   }
 
   get kind(): MessageKind | undefined {
-    return this.isErased ? 'erased' : this.#storedKind;
+    return this.isErased ? 'erased' : this.#storedKind();
   }
 
-  get #storedKind(): MessageKind | undefined {
+  #storedKind(): MessageKind | undefined {
     return this.#flags & HAS_KIND ? MESSAGE_KINDS[(this.#buffer[this.#kindAt]! & ~TAG_FOLLOWS) - 1] : undefined;
   }
 
@@ -239,7 +239,7 @@ export class EntryReader implements EntryBytes {
   }
 
   get isEnd(): boolean {
-    return isEnd(this.#storedKind);
+    return isEnd(this.#storedKind());
   }
 
   /** Whether it ends its channel without being delivered to the app as a message. */

@@ -30,11 +30,11 @@ export function writeFlatFrame(head: FrameHead, messages: readonly EncodedMessag
   if (Number.isNaN(length) || HEAD_FIELDS + messages.length > SHORT_LIST_MAX) return null;
   const frame = Buffer.allocUnsafe(length);
   frame[0] = SHORT_LIST + HEAD_FIELDS + messages.length;
-  let at = 1;
-  for (let i = 0; i < head.bytes.length; i++) frame[at++] = head.bytes[i]!;
+  frame.set(head.bytes, 1);
+  let at = 1 + head.bytes.length;
   for (const message of messages) {
     frame[at++] = SHORT_LIST + message.length;
-    for (const field of message) at = writeField(frame, at, field as number | Uint8Array | []);
+    for (let i = 0; i < message.length; i++) at = writeField(frame, at, message[i] as number | Uint8Array | []);
   }
   return frame;
 }
@@ -42,7 +42,8 @@ export function writeFlatFrame(head: FrameHead, messages: readonly EncodedMessag
 function lengthOf(message: EncodedMessage): number {
   // the list and each of its fields have a first byte
   let length = message.length <= SHORT_LIST_MAX ? 1 + message.length : NOT_FLAT;
-  for (const field of message) {
+  for (let i = 0; i < message.length; i++) {
+    const field = message[i];
     if (typeof field === 'number' && field >>> 0 === field) length += field < UINT_8_MIN ? 0 : widthOf(field);
     else if (field instanceof Uint8Array) length += widthOf(field.length) + field.length;
     else if (!Array.isArray(field) || field.length > 0) return NOT_FLAT;

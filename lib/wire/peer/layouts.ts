@@ -120,7 +120,8 @@ function readFields(
   at: number,
   into: Record<string, unknown>,
 ): unknown {
-  for (const { name, read, isRest } of fields) {
+  for (let i = 0; i < fields.length; i++) {
+    const { name, read, isRest } = fields[i]!;
     const value = read(isRest ? array.slice(at) : array[at++], into);
     if (value !== undefined) into[name] = value;
   }
@@ -128,7 +129,8 @@ function readFields(
 }
 
 function writeFields(fields: readonly NamedField[], values: object, into: unknown[]): unknown[] {
-  for (const { name, write, isRest } of fields) {
+  for (let i = 0; i < fields.length; i++) {
+    const { name, write, isRest } = fields[i]!;
     const value = write((values as Record<string, unknown>)[name]);
     if (isRest) into.push(...(value as unknown[]));
     else into.push(value);

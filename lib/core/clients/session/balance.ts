@@ -68,7 +68,7 @@ export class ClientBalance {
     this.#parts = parts;
     this.#clientsMax = parts.options.clientsMax ?? LIMITS.connectionsMax;
     parts.timers.whenDue(
-      () => (this.#isReportDue ? this.#nextReportAt : NEVER),
+      () => (this.#isReportDue() ? this.#nextReportAt : NEVER),
       (now) => this.#sendReport(now),
     );
   }
@@ -207,7 +207,7 @@ export class ClientBalance {
     this.#nextReportAt = now + REPORT_PAUSE_MS_PER_PEER * network.linked.size;
   }
 
-  get #isReportDue(): boolean {
+  #isReportDue(): boolean {
     const clients = this.#clientCount;
     const change = Math.abs(clients - this.#reportedClients);
     // the less room there is, the smaller the change that matters

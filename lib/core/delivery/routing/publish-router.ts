@@ -256,7 +256,7 @@ export class PublishRouter {
     this.#parts = parts;
     this.#retryTimer = parts.timers.create((now) => this.#retryWaiting(now));
     parts.timers.whenDue(
-      () => this.#nextDeadlineAt,
+      () => this.#nextDeadlineAt(),
       (now) => this.#expireForwarded(now),
     );
   }
@@ -444,7 +444,7 @@ export class PublishRouter {
     this.#retryTimer.setAtLatest(now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt));
   }
 
-  get #nextDeadlineAt(): number {
+  #nextDeadlineAt(): number {
     const { first } = this.#forwarded;
     return first === undefined ? NEVER : Math.min(first.deadlineAt, this.#retriedDueAt);
   }

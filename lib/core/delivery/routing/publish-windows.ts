@@ -33,13 +33,13 @@ export class PublishWindows {
   #bytes = 0;
 
   hasRoom(now: number): boolean {
-    if (this.#isOpen) return true;
+    if (this.#isOpen()) return true;
     for (const load of this.#loads.values()) {
       if (load.bytes === 0 || now - load.progressAt < STUCK_AFTER_MS) continue;
       load.stuckUntil = Number.POSITIVE_INFINITY;
       this.#change(load, -load.bytes);
     }
-    return this.#isOpen;
+    return this.#isOpen();
   }
 
   /** Returns what to pass to `onAnswered`. */
@@ -67,7 +67,7 @@ export class PublishWindows {
     for (const [owner, { bytes }] of this.#loads) if (bytes === 0) this.#loads.delete(owner);
   }
 
-  get #isOpen(): boolean {
+  #isOpen(): boolean {
     return this.#full.size === 0 && this.#bytes < TOTAL_BYTES_MAX;
   }
 

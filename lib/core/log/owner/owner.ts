@@ -107,25 +107,25 @@ export class Owner {
    */
   #mustThrottle(entry: Entry, slot: Slot): boolean {
     const followsThrottled = this.#throttledSince !== null && this.#queues.has(slot);
-    if (!followsThrottled && this.#hasRoomForWork) return false;
+    if (!followsThrottled && this.#hasRoomForWork()) return false;
     return !isFromUpkeep(entry) && this.#store.work.hasRefusingGroup(entry.channel);
   }
 
-  get #hasRoomForWork(): boolean {
+  #hasRoomForWork(): boolean {
     const bytes = this.#delivery.uncommittedWorkBytes;
     if (bytes === 0 || this.#copies.isAlone) return true;
     return bytes < this.#store.work.uncommittedBytesMax(this.#copies.table!.members.length);
   }
 
   get canRetryThrottled(): boolean {
-    return this.#throttledSince !== null && this.#hasRoomForWork;
+    return this.#throttledSince !== null && this.#hasRoomForWork();
   }
 
   /** Slots take turns, because a slot whose publishes are throttled again goes to the end of `#queues`. */
   retryThrottled(now: number): void {
     this.#throttledSince = null;
     for (const slot of [...this.#queues.keys()]) {
-      if (this.#hasRoomForWork) this.#appendQueued(slot, now);
+      if (this.#hasRoomForWork()) this.#appendQueued(slot, now);
       else this.#throttledSince = now;
     }
   }

@@ -188,11 +188,13 @@ export class Delivery {
     }
     for (const log of this.#toRecheck) log.needsRecheck = false;
     this.#toRecheck = [];
-    for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
-    // a new set is cheaper for the garbage collector than an old one that is reused: see numbered-list.ts
-    if (this.#behind.size > 0) this.#behind = new Set();
+    if (this.#behind.size > 0) {
+      for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
+      // a new set is cheaper for the garbage collector than an old one that is reused: see numbered-list.ts
+      this.#behind = new Set();
+    }
     this.#flushOutgoing(now);
-    for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
+    if (this.#gaps.size > 0) for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
     const publishes = this.#toAnswer;
     this.#toAnswer = [];
     for (const publish of publishes) this.#answerOrWait(publish, now);

@@ -28,6 +28,7 @@ import { NO_REQUEST, type Peer } from './peer.js';
 
 /** As `heldUpTo`: the node does not know the log. */
 const UNKNOWN_LOG = -1;
+const NO_SLOTS: ReadonlySet<Slot> = new Set();
 
 type Ask = Extract<ReplicationMessage, { type: 'ask' }>;
 
@@ -118,11 +119,11 @@ export class Receiver {
       const part = partAt(bytes, at);
       let isNew = true;
       if (part === PART.entry) {
-        isNew = !this.#isInRepeatedRun;
+        isNew = !this.#isInRepeatedRun();
         this.#receiveEntry(peer, bytes, at, now);
       } else if (part === PART.run) {
         this.#openRun(peer, readRun(bytes, at, length), now);
-        isNew = !this.#isInRepeatedRun;
+        isNew = !this.#isInRepeatedRun();
       } else if (part === PART.removed) this.#learnFacts(peer, readFacts(bytes, at, length), now);
       else isNew = this.#receiveKept(peer, bytes, at, now);
       if (!isNew) {
@@ -136,7 +137,7 @@ export class Receiver {
     return forJournal;
   }
 
-  get #isInRepeatedRun(): boolean {
+  #isInRepeatedRun(): boolean {
     return this.#run?.isRepeat === true;
   }
 
@@ -276,7 +277,7 @@ export class Receiver {
 
   /** The peer has stored all batches up to this one, except for the slots of the logs in `refused`. */
   onConfirm(peer: Peer, batch: number, refused: readonly HeldLog[], now: number): void {
-    const refusedSlots = new Set(refused.map(({ slot }) => slot));
+    const refusedSlots = refused.length === 0 ? NO_SLOTS : new Set(refused.map(({ slot }) => slot));
     for (const { lastEntries, delegated } of peer.takeConfirmed(batch, now)) {
       for (const { progress, s } of lastEntries) {
         if (refusedSlots.has(progress.log.slot.number)) continue;

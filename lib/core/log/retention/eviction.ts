@@ -103,8 +103,8 @@ export class Eviction {
     const { addedBytes } = this.#store;
     const budget = (addedBytes - this.#addedBytes) * COST_PER_ADDED_BYTE;
     this.#addedBytes = addedBytes;
-    if (this.#isFull && !this.#isStuck) this.#makeRoom(budget);
-    if (this.#wastesTooMuch) this.#compact(budget);
+    if (this.#isFull() && !this.#isStuck) this.#makeRoom(budget);
+    if (this.#wastesTooMuch()) this.#compact(budget);
   }
 
   /** While the journal is restored: if history takes more than `factor` times its memory, evicts at once until it fits. */
@@ -118,7 +118,7 @@ export class Eviction {
     }
     this.#addedBytes = this.#store.addedBytes;
     // a factor above 1 means that more records follow, which need the room now; after the last one it can be freed in slices
-    if (this.#wastesTooMuch) this.#compact(factor > 1 ? Number.POSITIVE_INFINITY : 0);
+    if (this.#wastesTooMuch()) this.#compact(factor > 1 ? Number.POSITIVE_INFINITY : 0);
   }
 
   /** Call it about once a second. */
@@ -138,11 +138,11 @@ export class Eviction {
     return bytes > options.historyBytesPerNode * factor || channelCount > LIMITS.channelsMax * factor;
   }
 
-  get #isFull(): boolean {
+  #isFull(): boolean {
     return this.isAbove(1);
   }
 
-  get #wastesTooMuch(): boolean {
+  #wastesTooMuch(): boolean {
     const { entries, options } = this.#store;
     return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
   }
@@ -155,7 +155,7 @@ export class Eviction {
   *#evict({ inBulk }: { readonly inBulk: boolean }): Generator<number, void> {
     const { userBytes, holds } = this.#store;
     yield* this.#evictCleared();
-    if (this.#isFull) this.#warn();
+    if (this.#isFull()) this.#warn();
     if (holds.hasGroups) {
       this.#chooseLargest();
       yield* this.#evictWork('largest');
@@ -165,16 +165,16 @@ export class Eviction {
     yield* this.#evictOverhead();
     if (inBulk) this.#evictInBulk();
     yield* this.#evictOldest('history', ANY_USER);
-    if (!this.#isFull) return;
+    if (!this.#isFull()) return;
     for (const channel of this.#store.activeAndIdleChannels(Number.POSITIVE_INFINITY)) {
       if (channel.length === 0) this.#store.evictChannel(channel);
       yield COST.item;
-      if (!this.#isFull) return;
+      if (!this.#isFull()) return;
     }
     yield* this.#evictWork('dropping');
     yield* this.#evictCopiesOfWork();
     yield* this.#evictWork('work');
-    this.#isStuck = this.#isFull;
+    this.#isStuck = this.#isFull();
   }
 
   /**
@@ -183,7 +183,7 @@ export class Eviction {
    */
   *#evictCopiesOfWork(): Generator<number, void> {
     const store = this.#store;
-    const isDue = (): boolean => this.#isFull && store.work.isRefusingExcessive;
+    const isDue = (): boolean => this.#isFull() && store.work.isRefusingExcessive;
     for (let rank = store.options.copies; rank > 0; rank--) {
       // the last entry of a channel stays if possible, because a forgotten channel gives patterns a gap for all channels
       for (const keptCount of [1, 0]) {
@@ -221,7 +221,7 @@ export class Eviction {
 
   #isDue(step: Step): boolean {
     const { work } = this.#store;
-    if (!this.#isFull) return false;
+    if (!this.#isFull()) return false;
     if (step === 'largest') return this.#largest.some((backlog) => work.usedShareOf(backlog) > 1);
     // a node that has just started cannot tell its own jobs from the copies that it may evict
     if (step === 'work' && !this.#ranks.areKnown && !this.isAbove(RESTORE_MEMORY_FACTOR)) return false;
@@ -242,7 +242,7 @@ export class Eviction {
     const store = this.#store;
     for (const channel of store.deletions.cleared) {
       while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < channel.clearedStamp) {
-        if (!this.#isFull) return;
+        if (!this.#isFull()) return;
         store.removeFirst(channel, 'size', this.#ports.slices.now);
         yield COST.item;
       }
@@ -290,7 +290,7 @@ export class Eviction {
       store.entries.visitOlderThan(upTo, (address) => {
         const channel = store.channelAt(address);
         const end = Math.min(upTo, store.queues.keptFrom(channel));
-        while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < end && this.#isFull)
+        while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < end && this.#isFull())
           this.#evictFirst(channel);
       });
     }
@@ -311,12 +311,16 @@ export class Eviction {
   *#evictOverhead(): Generator<number, void> {
     const store = this.#store;
     const { userOverhead } = store;
-    for (let left = store.channelCount; this.#isFull && userOverhead.hasHeavyUsers && !this.#isOverheadStuck; left--) {
+    for (
+      let left = store.channelCount;
+      this.#isFull() && userOverhead.hasHeavyUsers && !this.#isOverheadStuck;
+      left--
+    ) {
       const channel = this.#nextChannelInCycle();
       if (channel === undefined) return;
       if (channel.length === 0 && userOverhead.isHeavy(channel.soleUser)) store.evictChannel(channel);
       else if (channel.producers.size > 1) yield* this.#evictProducers(channel);
-      this.#isOverheadStuck = left <= 1 && this.#isFull && userOverhead.hasHeavyUsers;
+      this.#isOverheadStuck = left <= 1 && this.#isFull() && userOverhead.hasHeavyUsers;
       yield COST.check;
     }
   }
@@ -365,6 +369,6 @@ export class Eviction {
     do {
       for (const _ of this.#store.cleanSegment()) yield COST.item;
       yield COST.item;
-    } while (this.#wastesTooMuch);
+    } while (this.#wastesTooMuch());
   }
 }

@@ -140,7 +140,8 @@ export class Segments {
   copy(bytes: Buffer, start: number, length: number): number {
     const segment = this.segmentWithRoom(length);
     const at = segment.end;
-    if (length > SHORT_ENTRY_BYTES) bytes.copy(segment.buffer, at, start, start + length);
+    // a view of the source pays only if it is used for several entries
+    if (length > SHORT_ENTRY_BYTES || bytes.length < 2 * length) bytes.copy(segment.buffer, at, start, start + length);
     else {
       if (this.#source?.buffer !== bytes) this.#source = { buffer: bytes, view: dataViewOf(bytes) };
       copyWords(this.#source.view, start, segment.view, at, length);

@@ -269,10 +269,13 @@ export class PeerLink {
     if (socket === null) return;
     if (!bypassesWs) return this.#socket.send(bytes, { binary: true, compress: false });
     const isMasked = this.role === 'dialer';
-    const head = binaryHead(bytes.length, isMasked);
-    if (bytes.length <= JOINED_BYTES_MAX) return void socket.write(Buffer.concat([head, bytes]));
+    if (bytes.length <= JOINED_BYTES_MAX) {
+      const frame = binaryHead(bytes.length, isMasked, bytes.length);
+      frame.set(bytes, frame.length - bytes.length);
+      return void socket.write(frame);
+    }
     socket.cork();
-    socket.write(head);
+    socket.write(binaryHead(bytes.length, isMasked));
     socket.write(bytes);
     socket.uncork();
   }

@@ -11,9 +11,12 @@ export const LENGTH_64 = 127;
 const MASKED = 0x80;
 const MASK_BYTES = 4;
 
-/** What precedes a binary message. The side that opened the connection must mask it, and this uses a mask of zeros. */
-export function binaryHead(length: number, isMasked: boolean): Buffer {
-  const head = Buffer.allocUnsafe(headBytes(length) + (isMasked ? MASK_BYTES : 0));
+/**
+ * What precedes a binary message, followed by `roomBytes` for the caller to fill. The side that opened the connection must mask the
+ * message, and this uses a mask of zeros.
+ */
+export function binaryHead(length: number, isMasked: boolean, roomBytes = 0): Buffer {
+  const head = Buffer.allocUnsafe(headBytes(length) + (isMasked ? MASK_BYTES : 0) + roomBytes);
   const maskAt = writeHead(head, BINARY_FRAME, length);
   if (isMasked) {
     head[1]! |= MASKED;
