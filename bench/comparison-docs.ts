@@ -12,6 +12,10 @@ export function withSections(page: string, sections: Readonly<Record<string, str
   return page.replace(SECTION, (old, name: string) => (name in sections ? `\n${sections[name]}\n\n` : old));
 }
 
+export function writeSections(sections: Readonly<Record<string, string>>): void {
+  writeFileSync(PAGE, withSections(readFileSync(PAGE, 'utf8'), sections));
+}
+
 /** Returns the names of the sections that it wrote, and of those that have only some of their results. */
 export function writeToDocs(comparison: Comparison): { written: string[]; incomplete: string[] } {
   const capacity = capacityReport({
@@ -25,7 +29,7 @@ export function writeToDocs(comparison: Comparison): { written: string[]; incomp
   ];
   const complete = measured.filter(({ isComplete }) => isComplete);
   const sections = Object.fromEntries(complete.map(({ name, text }) => [name, text]));
-  writeFileSync(PAGE, withSections(readFileSync(PAGE, 'utf8'), sections));
+  writeSections(sections);
   if (capacity?.isComplete) writeFileSync(CHART, capacity.chart);
   return {
     written: Object.keys(sections),

@@ -4,6 +4,7 @@ export const PROGRAMS = {
   deploys: 'whether rolling and blue/green deploys lose anything',
   earlier: 'the CPU time of a delivery, beside an earlier release',
   'fast-path': 'the CPU time of publishes and upgrades with and without node:http',
+  features: 'the CPU time and delay of each feature through each interface, beside other systems',
   guest: 'the time and memory that a node adds to the start of an app, beside Socket.IO',
   'hold-up': 'how long changes of the cluster hold up a pattern and a worker',
   jobs: 'the CPU time of a job, beside BullMQ',

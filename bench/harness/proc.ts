@@ -2,7 +2,7 @@
  * CPU time and memory of processes, from Linux's /proc. Compare systems by CPU time, because it hardly depends on what else
  * the machine does.
  */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 /** Linux counts the CPU time in /proc in ticks of 10 ms (USER_HZ is always 100). */
 const CPU_TICK_MS = 10;
@@ -16,13 +16,27 @@ function read(file: string): string {
   }
 }
 
+/** The sum of two neighbouring fields of `stat`, which are a user and a system time. */
+function statMs(pid: number, firstField: number): number {
+  const text = read(`${pid}/stat`);
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  return (Number(fields[firstField] ?? 0) + Number(fields[firstField + 1] ?? 0)) * CPU_TICK_MS;
+}
+
 /** User and system time of all threads: the fields `utime` and `stime`. */
 export function cpuMsOf(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => {
-    const text = read(`${pid}/stat`);
-    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-    return sum + (Number(fields[11] ?? 0) + Number(fields[12] ?? 0)) * CPU_TICK_MS;
-  }, 0);
+  return pids.reduce((sum, pid) => sum + statMs(pid, 11), 0);
+}
+
+/** For runs too short for ticks of 10 ms. It leaves out threads that have ended. @throws if a process is gone */
+export function exactCpuMsOf(pids: readonly number[]): number {
+  const threads = pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((thread) => `${pid}/task/${thread}`));
+  return threads.reduce((sum, thread) => sum + Number(read(`${thread}/schedstat`).split(' ')[0]) / 1e6, 0);
+}
+
+/** Of the commands that this process has run to their end: the fields `cutime` and `cstime`. */
+export function endedChildrenCpuMs(): number {
+  return statMs(process.pid, 13);
 }
 
 /** Time for which the machine's cores were busy, including the time that the hypervisor gave to other machines (`steal`). */

@@ -137,7 +137,15 @@ export function pidsOf(server: RunningProcess): number[] {
 export function killTree(server: RunningProcess): void {
   const [, ...others] = pidsOf(server);
   server.kill('SIGKILL');
-  for (const pid of others) {
+  killEach(others);
+}
+
+export function killDescendants(pid: number): void {
+  killEach(descendants(pid));
+}
+
+function killEach(pids: readonly number[]): void {
+  for (const pid of pids) {
     try {
       process.kill(pid, 'SIGKILL');
     } catch (error) {

@@ -6,10 +6,10 @@ import { cpuMsOf } from '../harness/proc.js';
 import { Progress } from '../harness/progress.js';
 import { type Remote, startRemote } from '../harness/remote.js';
 import { table } from '../harness/report.js';
-import { freePort, startServer, temporaryDirectory } from '../harness/servers.js';
+import { temporaryDirectory } from '../harness/servers.js';
 import { median, printedRuns } from '../harness/stats.js';
 import { halod } from '../peers/halod.js';
-import { packageVersions, redisVersion } from '../peers/system.js';
+import { packageVersions, redisVersion, startRedis } from '../peers/system.js';
 import type { QueueApp, ServersUnderTest } from './queue.js';
 
 const WARM_UP_JOBS = 10_000;
@@ -67,11 +67,9 @@ async function startSide(address: ServersUnderTest, servers: readonly { readonly
 
 async function startSides(): Promise<Side[]> {
   const { endpoints, nodes } = await halod.start(3, temporaryDirectory(), {});
-  const redisPort = await freePort();
-  const redisOptions = ['--port', `${redisPort}`, '--bind', '127.0.0.1', '--save', '', '--dir', temporaryDirectory()];
-  const redis = await startServer(['redis-server', ...redisOptions], redisPort);
+  const redis = await startRedis();
   const urls = endpoints.map(({ host, port }) => `http://${host}:${port}`);
-  return [await startSide({ urls }, nodes), await startSide({ redisPort }, [redis])];
+  return [await startSide({ urls }, nodes), await startSide({ redisPort: redis.port }, [redis])];
 }
 
 async function microsPerJob(load: Load, side: Side): Promise<number> {

@@ -1,10 +1,10 @@
 /** An app in a process of its own, which adds and runs jobs with halod or BullMQ. Each job has 100 bytes of text. */
-import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 import { publisher } from '../../lib/client/index.js';
+import { Inbox, stamped, times } from '../harness/load.js';
 import { exposeToParent } from '../harness/remote.js';
+import { requirePeer } from '../peers/system.js';
 
-const JOB = { text: 'x'.repeat(100) };
 /** halod's default. */
 const CONCURRENCY = 100;
 
@@ -13,13 +13,13 @@ export type ServersUnderTest = { readonly urls: readonly string[] } | { readonly
 interface Library {
   add(): Promise<unknown>;
   /** Resolves with a function that stops the worker. */
-  work(handler: () => Promise<void>): Promise<() => Promise<void>>;
+  work(handler: (job: { data: unknown }) => Promise<void>): Promise<() => Promise<void>>;
 }
 
 function halodAt(urls: readonly string[]): Library {
   const app = publisher(urls);
   return {
-    add: () => app.publish(`job:${crypto.randomUUID()}`, JOB),
+    add: () => app.publish(`job:${crypto.randomUUID()}`, stamped()),
     async work(handler) {
       const worker = app.consume('jobs', { match: 'job:*' }, handler);
       await worker.ready();
@@ -29,11 +29,11 @@ function halodAt(urls: readonly string[]): Library {
 }
 
 function bullmqAt(port: number): Library {
-  const { Queue, Worker } = createRequire(`${process.cwd()}/bench/peers/package.json`)('bullmq');
+  const { Queue, Worker } = requirePeer('bullmq');
   const connection = { host: '127.0.0.1', port };
   const queue = new Queue('jobs', { connection, defaultJobOptions: { removeOnComplete: true } });
   return {
-    add: () => queue.add('job', JOB),
+    add: () => queue.add('job', stamped()),
     async work(handler) {
       const worker = new Worker('jobs', handler, { connection, concurrency: CONCURRENCY });
       await worker.waitUntilReady();
@@ -45,19 +45,16 @@ function bullmqAt(port: number): Library {
 export class QueueApp {
   readonly #library: Library;
   #stopWorker = async (): Promise<void> => {};
-  /** The jobs that have run, and that no call of `untilDone` has counted yet. */
-  #done = 0;
-  #onDone = (): void => {};
+  readonly #done = new Inbox();
 
   constructor(address: ServersUnderTest) {
     this.#library = 'urls' in address ? halodAt(address.urls) : bullmqAt(address.redisPort);
   }
 
   async startWorker(handlerMs: number): Promise<void> {
-    this.#stopWorker = await this.#library.work(async () => {
+    this.#stopWorker = await this.#library.work(async ({ data }) => {
       if (handlerMs > 0) await pause(handlerMs);
-      this.#done++;
-      this.#onDone();
+      this.#done.receive(data);
     });
   }
 
@@ -65,18 +62,13 @@ export class QueueApp {
     return this.#stopWorker();
   }
 
-  async untilDone(count: number): Promise<void> {
-    if (this.#done < count)
-      await new Promise<void>((resolve) => (this.#onDone = () => void (this.#done >= count && resolve())));
-    this.#done -= count;
+  /** Resolves with the ms from the adding of each job until its end. */
+  untilDone(count: number): Promise<number[]> {
+    return this.#done.until(count);
   }
 
   async addAtOnce(count: number): Promise<void> {
-    let left = count;
-    const addSome = async (): Promise<void> => {
-      while (left-- > 0) await this.#library.add();
-    };
-    await Promise.all(Array.from({ length: CONCURRENCY }, addSome));
+    await times(count, CONCURRENCY, () => this.#library.add());
   }
 
   async addEvery(ms: number, count: number): Promise<void> {
@@ -84,8 +76,8 @@ export class QueueApp {
   }
 
   /** Adds each job when this process has run the one before. */
-  async addOneByOne(count: number): Promise<void> {
-    for (let i = 0; i < count; i++) await Promise.all([this.#library.add(), this.untilDone(1)]);
+  addOneByOne(count: number): Promise<number[]> {
+    return times(count, 1, () => this.#done.until(1, this.#library.add()));
   }
 }
 

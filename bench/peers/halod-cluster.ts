@@ -74,7 +74,7 @@ function tlsOptions(directory: string): string[] {
   return ['--tls-cert', cert, '--tls-key', key, '--tls-ca', cert];
 }
 
-async function untilAgreed(endpoints: readonly Endpoint[]): Promise<void> {
+export async function untilAgreed(endpoints: readonly Endpoint[]): Promise<void> {
   await until('all nodes agree', START_TIMEOUT_MS, async () => {
     const views = await Promise.all(endpoints.map(viewAt));
     return views.every(

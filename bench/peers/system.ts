@@ -3,11 +3,12 @@
  * protocol, what it guarantees, and how to start a cluster of n nodes on loopback.
  */
 import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RunningProcess } from '../../lib/cli/start/processes.js';
 import { outputOf } from '../harness/machine.js';
-import { freePort, startServer } from '../harness/servers.js';
+import { freePort, startServer, temporaryDirectory } from '../harness/servers.js';
 import type { WireName } from './wires/registry.js';
 import type { Endpoint } from './wires/wire.js';
 
@@ -65,8 +66,19 @@ export function packageVersions(...names: readonly string[]): Versions {
   return Object.fromEntries(versions) as Versions;
 }
 
+/** Loads one of those packages. It has no types, because the build cannot rely on it. */
+export const requirePeer = createRequire(join(process.cwd(), 'bench/peers/package.json'));
+
 export function redisVersion(): Versions {
   return versionOf('redis-server', ['redis-server', '--version'], /v=([\d.]+)/, 'apt-get install redis-server');
+}
+
+/** Starts a Redis that saves nothing by itself. */
+export async function startRedis(): Promise<{ pid: number; port: number }> {
+  const port = await freePort();
+  const options = ['--port', `${port}`, '--bind', '127.0.0.1', '--save', '', '--dir', temporaryDirectory()];
+  const { pid } = await startServer(['redis-server', ...options], port);
+  return { pid, port };
 }
 
 /**

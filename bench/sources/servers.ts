@@ -14,7 +14,7 @@ import {
 } from '../harness/servers.js';
 
 const INSTALLED = fileURLToPath(new URL('../../../bench/sources/node_modules/', import.meta.url));
-const POSTGRES = '/usr/lib/postgresql';
+export const POSTGRES = '/usr/lib/postgresql';
 const HOST = '127.0.0.1';
 /** PostgreSQL does not run as root. */
 const NOBODY = 65_534;
