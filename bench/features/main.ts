@@ -16,6 +16,7 @@ type GroupedRow = FeatureRow & { readonly group: string };
 
 interface Options extends RunPlan {
   readonly sizes?: readonly number[];
+  readonly warmUp: number;
   readonly timeout: number;
   readonly list?: boolean;
   readonly docs?: boolean;
@@ -42,11 +43,11 @@ function chosenRows(rows: readonly GroupedRow[], names: readonly string[]): read
 
 let meter: RemoteProcess<GroupMeter> | undefined;
 
-function startMeter(group: string): Promise<RemoteProcess<GroupMeter>> {
+function startMeter(group: string, warmUp: number): Promise<RemoteProcess<GroupMeter>> {
   // This process removes the files, because the group's process is killed. PostgreSQL enters as another user.
   const directory = temporaryDirectory();
   chmodSync(directory, 0o711);
-  const environment = [`BENCH_GROUP=${group}`, `TMPDIR=${directory}`, 'NODE_ENV=production'];
+  const environment = [`BENCH_GROUP=${group}`, `BENCH_WARM_UP=${warmUp}`, `TMPDIR=${directory}`, 'NODE_ENV=production'];
   return startRemote<GroupMeter>(new URL('measure.js', import.meta.url), undefined, ['env', ...environment]);
 }
 
@@ -61,7 +62,7 @@ async function measure(row: GroupedRow, options: Options): Promise<RowResult> {
   const { sizes = row.sizes, seconds, runs, timeout } = options;
   const known = { name: row.name, sizes, origin: originOf(command) };
   try {
-    meter ??= await startMeter(row.group);
+    meter ??= await startMeter(row.group, options.warmUp);
     const timedOut = pause(timeout * 1_000).then(() => Promise.reject(new Error(`not done within ${timeout} s`)));
     const [halod, peer] = await Promise.race([meter.object.measure(row.name, sizes, { seconds, runs }), timedOut]);
     return { ...known, halod: halod!, peer, versions: await meter.object.versions() };
@@ -74,8 +75,9 @@ const command = benchmark('bench -- features', 'measure each feature through eac
   .argument('[names...]', 'the rows or groups to measure; default: all')
   .option('--list', 'list the groups and their rows')
   .option('--sizes <SMALL,LARGE>', "the sizes of the inputs, instead of each row's own", twoSizes)
-  .option('--seconds <N>', 'the least time of a run', positiveNumber, 0.3)
+  .option('--seconds <N>', 'the least time of a run', positiveNumber, 0.25)
   .option('--runs <N>', 'the runs after the warm-up; 0 reports the stored results', wholeNumber(0), 3)
+  .option('--warm-up <N>', 'the messages that each new server sends before its first row', wholeNumber(0), 5_000)
   .option('--timeout <SECONDS>', 'the time after which a row fails', positiveNumber, 120)
   .option('--docs', 'write the table into docs/performance.md, if every row has a result for its own sizes');
 

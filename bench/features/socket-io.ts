@@ -65,7 +65,7 @@ const withRedisAdapter = withRedis(['ioredis', '@socket.io/redis-adapter'], asyn
 
 export async function socketIoWithRedis() {
   const cluster = await withRedisAdapter();
-  await Promise.all(cluster.apps.map((app) => emitInApp(app, newChannels(), WARM_UP_MESSAGES / 2, 20)));
+  await Promise.all(cluster.apps.map((app) => emitInApp(app, newChannels(), WARM_UP_MESSAGES, 20)));
   return cluster;
 }
 

@@ -3,10 +3,10 @@ import { writeFileSync } from 'node:fs';
 import type { Server as HttpServer } from 'node:http';
 import { join } from 'node:path';
 import { Centrifuge } from 'centrifuge';
-import { createClient, type RedisClientType } from 'redis';
+import { type CreateNodeOptions, createNode, type Node } from 'halod';
+import type { RedisClientType } from 'redis';
 import { WebSocket } from 'ws';
 import { type Client, type ClientOptions, connect, type Publisher, publisher } from '../../lib/client/index.js';
-import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
 import { API_KEY, TOKEN_SECRET, tokenOf } from '../harness/credentials.js';
 import { newChannels, newName, range, stamped, times } from '../harness/load.js';
 import { temporaryDirectory } from '../harness/servers.js';
@@ -16,8 +16,8 @@ import { packageVersions, redisVersion, startNodes, startRedis } from '../peers/
 import type { Fixture, Trial } from './row.js';
 import { type AppProcess, appOf, task } from './tasks.js';
 
-/** Node.js needs about this many messages to compile the code that they pass through. */
-export const WARM_UP_MESSAGES = 10_000;
+/** What each new server sends first, so that Node.js compiles the code that messages pass through. */
+export const WARM_UP_MESSAGES = Number(process.env['BENCH_WARM_UP']);
 
 /** One client process stands for many users and addresses, so their rates are raised. They are still checked. */
 const RATES = {
@@ -73,7 +73,7 @@ export function withNodes<State>(open: (node: Node, server: HttpServer) => State
     const ports = apps.map(({ url }) => Number(new URL(url).port));
     await untilAgreed(ports.map((port) => ({ host: '127.0.0.1', port, basePath: '/halod', apiKey: API_KEY })));
     const channels = newChannels();
-    await Promise.all(apps.map((app) => publishInApp(app, channels, WARM_UP_MESSAGES / 2, 20)));
+    await Promise.all(apps.map((app) => publishInApp(app, channels, WARM_UP_MESSAGES, 20)));
     return { apps, urls: apps.map(({ url }) => `${url}/halod`), pids: () => apps.map(({ pid }) => pid) };
   };
 }
@@ -100,6 +100,8 @@ export const REDIS_FLOOR = 'Redis (floor)';
 export async function bareRedis(): Promise<Fixture & { redis: RedisClientType; port: number }> {
   const versions = redisVersion();
   const { port, pid } = await startRedis();
+  // not at the top, because every app would load it
+  const { createClient } = await import('redis');
   const redis: RedisClientType = createClient({ socket: { host: '127.0.0.1', port } });
   await redis.connect();
   return { redis, port, versions, pids: () => [pid] };

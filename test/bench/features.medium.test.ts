@@ -12,7 +12,7 @@ import { ROOT } from '../architecture/sources.js';
 
 /** In a directory without bench/peers, so that no peer from npm is installed. */
 function features(directory: string, ...args: string[]) {
-  const tiny = ['--sizes', '2,3', '--seconds', '0.01', '--runs', '1'];
+  const tiny = ['--sizes', '2,3', '--seconds', '0.01', '--runs', '1', '--warm-up', '0'];
   const main = join(ROOT, 'dist/bench/main.js');
   return promisify(execFile)(process.execPath, [main, 'features', ...tiny, ...args], { cwd: directory });
 }

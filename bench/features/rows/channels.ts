@@ -10,7 +10,7 @@ import { directoryBytes } from '../../harness/directory-size.js';
 import { newName, stamped, TEXT, times } from '../../harness/load.js';
 import { removeDirectory, temporaryDirectory } from '../../harness/servers.js';
 import type { Contender, FeatureRow, Trial } from '../row.js';
-import { bareRedis, type NodeApp, nodes, pageAt, REDIS_FLOOR, readerAt } from '../systems.js';
+import { bareRedis, type NodeApp, nodes, pageAt, REDIS_FLOOR } from '../systems.js';
 import { task } from '../tasks.js';
 
 const MATCH = 'order:*';
@@ -143,6 +143,21 @@ export const ROWS: readonly FeatureRow[] = [
     ],
   },
   {
+    name: 'pattern-subscribe',
+    unit: 'a subscription',
+    ...CHANNELS,
+    async halod(trial) {
+      const page = pageAt(trial, (await trial.use(filledNodes, trial.size)).urls[1]!);
+      let i = 0;
+      const step = async () => {
+        const orders = page.subscribe({ match: `order:${i++}*` });
+        await new Promise((resolve, reject) => orders.once('subscribed', resolve).on('error', reject));
+        return void orders.close();
+      };
+      return { units: 1, step };
+    },
+  },
+  {
     name: 'backup',
     unit: 'a channel',
     ...CHANNELS,
@@ -193,10 +208,13 @@ export const ROWS: readonly FeatureRow[] = [
     sizes: [200, 20_000],
     async halod(trial) {
       const [{ urls }, channel] = [await trial.use(nodes), newName()];
-      await readerAt(trial, urls[1]!, [channel]);
-      const lines = `${JSON.stringify(stamped())}\n`.repeat(trial.size);
-      const publish = () => outputOf([...halodAt(urls[0]!), 'publish', channel, '-'], lines);
-      return { units: trial.size, step: async () => void (await trial.inbox.until(trial.size, publish())) };
+      const [page, lines] = [pageAt(trial, urls[1]!), `${JSON.stringify(stamped())}\n`.repeat(trial.size - 1)];
+      const step = async () => {
+        const last = stamped();
+        await outputOf([...halodAt(urls[0]!), 'publish', channel, '-'], `${lines}${JSON.stringify(last)}\n`);
+        return void assert.deepEqual((await page.history(channel, { limit: 1 })).messages[0]?.data, last);
+      };
+      return { units: trial.size, step };
     },
     peer: [
       REDIS_FLOOR,

@@ -5,15 +5,14 @@ import type { QueueApp, ServersUnderTest } from '../../jobs/queue.js';
 import { halod } from '../../peers/halod.js';
 import { packageVersions, redisVersion, startRedis } from '../../peers/system.js';
 import type { FeatureRow, MeasuredWork, Trial } from '../row.js';
-
-const WARM_UP_JOBS = 5_000;
+import { WARM_UP_MESSAGES } from '../systems.js';
 
 async function appsAt(address: ServersUnderTest, servers: readonly { readonly pid: number }[]) {
   const start = () => startRemote<QueueApp>(new URL('../../jobs/queue.js', import.meta.url), address);
   const apps = await Promise.all([start(), start()]);
   const [{ object: producer }, { object: worker }] = apps;
   await worker.startWorker(0);
-  await Promise.all([producer.addAtOnce(WARM_UP_JOBS), worker.untilDone(WARM_UP_JOBS)]);
+  await Promise.all([producer.addAtOnce(WARM_UP_MESSAGES), worker.untilDone(WARM_UP_MESSAGES)]);
   await worker.stopWorker();
   return { producer, worker, pids: () => [...servers, ...apps].map(({ pid }) => pid) };
 }

@@ -8,12 +8,14 @@ import {
   centrifugeAt,
   centrifugos,
   forUsers,
+  type NodeApp,
   nodes,
   pageAt,
   post,
   publishInApp,
   REDIS_FLOOR,
 } from '../systems.js';
+import { task } from '../tasks.js';
 
 const CENTRIFUGO = 'Centrifugo + Redis';
 
@@ -131,6 +133,26 @@ const changeInRedis: Contender = async (trial) => {
   return { units: 1, step: () => trial.inbox.until(1, change(JSON.stringify(stamped()))) };
 };
 
+const deleteInApp = task(({ node }: NodeApp, channel: string, ids: string[]) =>
+  times(ids.length, 1, (i) => node.deleteMessage(channel, ids[i]!)),
+);
+
+/** Removes users from rooms over HTTP, one at a time. Each `join` must tell the trial's inbox of the removal. */
+function kicks(trial: Trial, url: string, users: { user: string; join(channel: string): unknown }[]): MeasuredWork {
+  const next = inTurn(users);
+  const joinOne = async () => {
+    const [{ user, join }, channel] = [next(), newName()];
+    await join(channel);
+    return { user, channel };
+  };
+  let joined: object[];
+  return {
+    units: 30,
+    before: async () => (joined = await Promise.all(range(30).map(joinOne))),
+    step: () => times(30, 1, (i) => trial.inbox.until(1, post(url, joined[i]!))),
+  };
+}
+
 export const ROWS: readonly FeatureRow[] = [
   {
     name: 'history',
@@ -210,6 +232,61 @@ export const ROWS: readonly FeatureRow[] = [
       return { units: 50, before, step: () => times(50, 1, () => trial.inbox.until(1, edit())) };
     },
     peer: [REDIS_FLOOR, changeInRedis],
+  },
+  {
+    name: 'delete',
+    unit: 'a deletion',
+    input: 'messages',
+    sizes: [10, 1_000],
+    async halod(trial) {
+      const [{ apps }, { page, next }] = [await trial.use(nodes), await filledChannels(trial)];
+      for (const _ of range(3)) page.subscribe(next()).on('deleted', trial.inbox.count);
+      await page.ready();
+      let [channel, ids] = ['', [] as string[]];
+      const before = async () => {
+        channel = next();
+        ids = await Promise.all(range(30).map(async () => (await page.publish(channel, stamped())).id));
+      };
+      const step = async () => (await Promise.all([deleteInApp(apps[0], channel, ids), trial.inbox.until(30)]))[0];
+      return { units: 30, before, step };
+    },
+    peer: [REDIS_FLOOR, changeInRedis],
+  },
+  {
+    name: 'kick',
+    unit: 'a user who is removed from a room',
+    input: 'users',
+    sizes: [3, 300],
+    async halod(trial) {
+      const { urls } = await trial.use(nodes);
+      const users = await forUsers(trial.size, async (server) => {
+        const user = newName();
+        const page = pageAt(trial, urls[server]!, user);
+        await page.ready();
+        const join = (channel: string) =>
+          new Promise((resolve) => page.subscribe(channel).once('subscribed', resolve).on('error', trial.inbox.count));
+        return { user, join };
+      });
+      return kicks(trial, `${urls[0]}/v1/kick`, users);
+    },
+    peer: [
+      CENTRIFUGO,
+      async (trial) => {
+        const { urls } = await trial.use(centrifugos);
+        const users = await forUsers(trial.size, async (server) => {
+          const user = newName();
+          const page = centrifugeAt(trial, urls[server]!, user);
+          await page.ready();
+          const join = (channel: string) => {
+            const room = page.newSubscription(channel).on('unsubscribed', trial.inbox.count);
+            room.subscribe();
+            return room.ready();
+          };
+          return { user, join };
+        });
+        return kicks(trial, `${urls[0]}/api/unsubscribe`, users);
+      },
+    ],
   },
   {
     name: 'presence-fill',
