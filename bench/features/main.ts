@@ -7,7 +7,7 @@ import { benchmark, originOf, run, wholeNumber } from '../harness/command.js';
 import { Progress } from '../harness/progress.js';
 import { type RemoteProcess, startRemote } from '../harness/remote.js';
 import { ResultFiles } from '../harness/report.js';
-import { killDescendants, temporaryDirectory } from '../harness/servers.js';
+import { killWithDescendants, temporaryDirectory } from '../harness/servers.js';
 import type { GroupMeter, RunPlan } from './measure.js';
 import { errorsOf, featureReport, isMissingProgram, progressLine, type RowResult } from './report.js';
 import { type FeatureRow, GROUPS, rowsOf } from './row.js';
@@ -47,13 +47,20 @@ function startMeter(group: string, warmUp: number): Promise<RemoteProcess<GroupM
   // This process removes the files, because the group's process is killed. PostgreSQL enters as another user.
   const directory = temporaryDirectory();
   chmodSync(directory, 0o711);
-  const environment = [`BENCH_GROUP=${group}`, `BENCH_WARM_UP=${warmUp}`, `TMPDIR=${directory}`, 'NODE_ENV=production'];
+  // Centrifugo's client looks for `localStorage`, and Node.js warns of that
+  const nodeOptions = `NODE_OPTIONS=--disable-warning=ExperimentalWarning ${process.env['BENCH_NODE_OPTIONS'] ?? ''}`;
+  const environment = [
+    nodeOptions,
+    `BENCH_GROUP=${group}`,
+    `BENCH_WARM_UP=${warmUp}`,
+    `TMPDIR=${directory}`,
+    'NODE_ENV=production',
+  ];
   return startRemote<GroupMeter>(new URL('measure.js', import.meta.url), undefined, ['env', ...environment]);
 }
 
 function stopMeter(): void {
-  if (meter) killDescendants(meter.pid);
-  meter?.end();
+  if (meter) killWithDescendants(meter.pid);
   meter = undefined;
 }
 process.prependOnceListener('exit', stopMeter);

@@ -64,6 +64,7 @@ export function withNodes<State>(open: (node: Node, server: HttpServer) => State
       // `halod/ai` refuses to work if users may read a chat that is not theirs
       authorize: (_who, _action, channel) => !channel.startsWith('ai:%'),
     });
+    node.on('warning', (text) => text.includes('was kicked') || console.warn(text));
     return { ...(await open(node, server)), node };
   });
   return async (_size?: number, options: CreateNodeOptions = {}): Promise<NodeApps<State>> => {

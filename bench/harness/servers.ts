@@ -137,17 +137,20 @@ export function pidsOf(server: RunningProcess): number[] {
 export function killTree(server: RunningProcess): void {
   const [, ...others] = pidsOf(server);
   server.kill('SIGKILL');
-  killEach(others);
+  signalEach(others, 'SIGKILL');
 }
 
-export function killDescendants(pid: number): void {
-  killEach(descendants(pid));
+/** Stops them all first, so that none reports the death of another. */
+export function killWithDescendants(pid: number): void {
+  const pids = [pid, ...descendants(pid)];
+  signalEach(pids, 'SIGSTOP');
+  signalEach(pids, 'SIGKILL');
 }
 
-function killEach(pids: readonly number[]): void {
+function signalEach(pids: readonly number[], signal: NodeJS.Signals): void {
   for (const pid of pids) {
     try {
-      process.kill(pid, 'SIGKILL');
+      process.kill(pid, signal);
     } catch (error) {
       // a child may exit by itself, as those of Postgres do when their parent dies
       if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;

@@ -133,7 +133,7 @@ export const ROWS: readonly FeatureRow[] = [
     name: 'use-channel-state',
     unit: 'a change',
     input: 'keys',
-    sizes: [100, 10_000],
+    sizes: [50, 5_000],
     halod: withHalod((hooks, channel) => () => hooks.useChannelState(channel).state.get('key0'), 'keys'),
     peer: withSocketIo((useEvent, size) => () => {
       const [state, setState] = useState(() => new Map(range(size).map((i) => [`key${i}`, stamped()])));

@@ -180,7 +180,7 @@ export const ROWS: readonly FeatureRow[] = [
     name: 'state-load',
     unit: 'a key',
     input: 'keys',
-    sizes: [100, 10_000],
+    sizes: [50, 5_000],
     async halod(trial) {
       const { page, next } = await filledChannels(trial, 'key');
       const step = async () => {
@@ -203,7 +203,7 @@ export const ROWS: readonly FeatureRow[] = [
     name: 'state-set',
     unit: 'a change',
     input: 'keys',
-    sizes: [100, 10_000],
+    sizes: [50, 5_000],
     async halod(trial) {
       const { page, next } = await filledChannels(trial, 'key');
       const rooms = range(3).map(() => page.subscribe(next(), { state: true }));
