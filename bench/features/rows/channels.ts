@@ -14,7 +14,8 @@ import { bareRedis, type NodeApp, nodes, pageAt, REDIS_FLOOR } from '../systems.
 import { task } from '../tasks.js';
 
 const MATCH = 'order:*';
-const CHANNELS = { input: 'channels', sizes: [1_000, 100_000] } as const;
+/** With a key in each of 100,000 channels, the default memory for keys would be nearly full. */
+const CHANNELS = { input: 'channels', sizes: [500, 50_000] } as const;
 
 const fill = task(async ({ node }: NodeApp, count: number) => {
   await times(count, 1_000, (i) => node.publish(`order:${i}`, stamped(), { key: 'status' }));
