@@ -1,7 +1,7 @@
 /**
  * Limits the memory for large HTTP bodies. A request reserves its length before its body is read. Until there is room, the body
  * stays in the buffers of the network. A slow sender soon loses its reservation, and what it has sent counts towards
- * `--client-memory` instead, so it cannot keep others waiting.
+ * `--client-memory` instead, so it cannot keep others waiting. A small body counts there from the start, until it is complete.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -67,8 +67,25 @@ export class BodyBudget {
     const { 'content-length': length = 0, 'transfer-encoding': encoding } = request.headers;
     const bytes = encoding === undefined ? Number(length) : this.#chunkedBytes;
     // `handle` refuses a body that is too large without reading it
-    const needsRoom = bytes > SMALL_BODY_BYTES && bytes <= LIMITS.bodiesBytesMax && !request.complete;
-    return needsRoom ? this.#runLarge(response, bytes, until, handle) : handle();
+    if (request.complete || bytes === 0 || bytes > LIMITS.bodiesBytesMax) return handle();
+    if (bytes > SMALL_BODY_BYTES) return this.#runLarge(response, bytes, until, handle);
+    return this.#runSmall(request, bytes, handle);
+  }
+
+  async #runSmall<T>(request: IncomingMessage, bytes: number, handle: () => T | Promise<T>): Promise<T> {
+    const { backlog } = this.#ports;
+    const body: ClientBacklog = {
+      get waitingBytes() {
+        return request.complete ? 0 : bytes;
+      },
+      terminate: () => void request.socket.destroy(),
+    };
+    backlog.update(body);
+    try {
+      return await handle();
+    } finally {
+      backlog.delete(body);
+    }
   }
 
   async #runLarge<T>(

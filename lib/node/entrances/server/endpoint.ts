@@ -17,6 +17,7 @@ import { ClientSocket } from '../connections/client-socket.js';
 import type { SocketKeeper } from '../connections/sockets.js';
 import { Pipelining } from '../http/pipelining.js';
 import { destroy, endWithTimeout, noSuchSocket, rawError } from '../http/respond.js';
+import { joinSmallChunks } from '../http/small-chunks.js';
 import type { ClientConnection } from '../pipeline/connection.js';
 import { checkServing } from '../pipeline/serving.js';
 import { HALOD_PROTOCOL } from '../protocols/halod.js';
@@ -133,6 +134,7 @@ export class HttpEndpoint {
     // `release` makes this connection the last to be closed for room; a pipelined request has no socket yet, and does not count
     if (response.socket !== null) this.#ports.keeper.release(request.socket);
     keepTlsWritesShort(request.socket);
+    joinSmallChunks(request);
     this.lastAnswers.onRequest(request, response);
     const isAdmitted = this.#ports.hasRoom() || MONITORING_PATHS.test(request.url ?? '');
     this.#whenServing(() => this.#parts!.router.handle(request, response, isAdmitted));

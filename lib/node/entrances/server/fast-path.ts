@@ -30,6 +30,8 @@ import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from
 /** Like `node:http`, a connection stays open a little longer than its answers say, for a request that is on its way. */
 const IDLE_EXTRA_MS = 1_000;
 const ADDRESS_WITHOUT_LIMITS = '';
+/** A request in more chunks goes to `node:http`, where small ones are joined. The largest body takes about 50 packets. */
+const CHUNKS_MAX = 64;
 const NO_QUERY = new URLSearchParams();
 /** A paused socket reads on until its buffer is full. This fills it, so that no part of a refused body stays in memory. */
 const FILLER = Buffer.alloc(SMALL_BODY_BYTES);
@@ -173,7 +175,7 @@ class FastConnection {
     incoming.chunks.push(chunk);
     incoming.bytes += chunk.length;
     // bytes beyond the body are a pipelined request
-    if (incoming.bytes > incoming.bodyEnd) return this.#handOver();
+    if (incoming.bytes > incoming.bodyEnd || incoming.chunks.length > CHUNKS_MAX) return this.#handOver();
     if (incoming.bytes < incoming.bodyEnd) {
       incoming.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.handOverAfterMs);
       return;
