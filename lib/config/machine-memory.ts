@@ -46,10 +46,11 @@ function heapLimit(): number {
   return Math.min(getHeapStatistics().heap_size_limit, Number(flag?.[1]) * MiB || Number.POSITIVE_INFINITY);
 }
 
-export function isMemoryShort(): boolean {
+/** `comingBytes`: what the heap is about to grow by. */
+export function isMemoryShort(comingBytes = 0): boolean {
   const { totalBytes, heapBytes } = machineMemory();
-  const isHeapShort = getHeapStatistics().used_heap_size > heapBytes * SHORT_SHARE.heap;
-  return isHeapShort || process.memoryUsage.rss() > totalBytes * SHORT_SHARE.total;
+  const isHeapShort = getHeapStatistics().used_heap_size + comingBytes > heapBytes * SHORT_SHARE.heap;
+  return isHeapShort || process.memoryUsage.rss() + comingBytes > totalBytes * SHORT_SHARE.total;
 }
 
 /** The largest budgets that fit whatever fills them, up to the usual defaults. */

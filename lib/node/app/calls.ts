@@ -56,6 +56,7 @@ import type { PatternContext } from '../services/patterns/pages.js';
 import {
   ALL_MESSAGES,
   type AppPublishOptions,
+  type Draft,
   deleteMessages,
   draftOf,
   type PublishContext,
@@ -150,6 +151,11 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     });
   }
 
+  /** @throws HalodError `overloaded` */
+  #checkRoomFor({ data }: Draft): void {
+    if (this.#hasServed && !this.context.ownPublishes.admits(data.length)) throw this.context.intake.refusal();
+  }
+
   #observePresence(): void {
     const { core, now } = this.context;
     // a node that had to start again has a new core
@@ -185,6 +191,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     options: OptionsArgument<AppPublishOptions, End, Key> = {},
   ): Promise<PublishedResult> {
     const draft = draftOf(channel, data, options, this.options.messageSize);
+    this.#checkRoomFor(draft);
     await this.#ready;
     return publish(this.context, draft);
   }

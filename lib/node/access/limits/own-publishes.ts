@@ -28,6 +28,8 @@ export class OwnPublishes implements IntakeWaiter {
   readonly #queue = new Deque<WaitingCall>();
   readonly #retries = new Deque<WaitingCall>();
   #bytes = 0;
+  /** The recent calls of `admits`. A loop can make any number of calls before the first one reaches the queue. */
+  #admittedBytes = 0;
   /** Whether memory was short when the queue had this size. A look at the memory costs too much for each call. */
   #lastLook = { mebibytes: 0, isShort: false };
 
@@ -53,10 +55,24 @@ export class OwnPublishes implements IntakeWaiter {
 
   /** If true, the app's further calls must be refused. Sources need not check this, because each has only one batch in flight. */
   get isFull(): boolean {
-    const bytes = this.#bytes + this.#count * CALL_BYTES;
+    return this.#isFullWith(0);
+  }
+
+  /** Whether there is room for a call that reaches the queue in a later microtask. If so, it counts until then. */
+  admits(bytes: number): boolean {
+    if (this.#isFullWith(this.#admittedBytes)) return false;
+    const before = this.#admittedBytes;
+    this.#admittedBytes += bytes + CALL_BYTES;
+    // a microtask for each call would slow single publishes down
+    if (before < MiB && this.#admittedBytes >= MiB) queueMicrotask(() => (this.#admittedBytes = 0));
+    return true;
+  }
+
+  #isFullWith(moreBytes: number): boolean {
+    const bytes = this.#bytes + this.#count * CALL_BYTES + moreBytes;
     if (bytes < ALWAYS_QUEUED_BYTES) return false;
     const mebibytes = Math.floor(bytes / MiB);
-    if (mebibytes !== this.#lastLook.mebibytes) this.#lastLook = { mebibytes, isShort: isMemoryShort() };
+    if (mebibytes !== this.#lastLook.mebibytes) this.#lastLook = { mebibytes, isShort: isMemoryShort(moreBytes) };
     return this.#lastLook.isShort || bytes >= LIMITS.ownPublishesBytesMax;
   }
 
