@@ -19,9 +19,10 @@ export interface MissedMessages {
 }
 
 /** A message, or a gap that no listener got. `before` is the position from which a subscription would get it again. */
-export type Unread<T> =
-  | { readonly message: WireMessage<T>; readonly gap?: undefined; readonly before?: After }
-  | { readonly message?: undefined; readonly gap: MissedMessages; readonly before?: After };
+export type Unread<T> = { readonly before?: After; readonly dataBytes?: number } & (
+  | { readonly message: WireMessage<T>; readonly gap?: undefined }
+  | { readonly message?: undefined; readonly gap: MissedMessages }
+);
 
 interface BacklogParent<T> {
   /** The queue has become shorter, and takes at most a quarter of `BACKLOG_BYTES_MAX`. */
@@ -64,7 +65,8 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
   }
 
   push(item: Unread<T>): void {
-    const size = MESSAGE_BYTES + (this.#items.length < UNMEASURED_MAX ? 0 : sizeOf(item.message?.data));
+    const size =
+      MESSAGE_BYTES + (item.dataBytes ?? (this.#items.length < UNMEASURED_MAX ? 0 : sizeOf(item.message?.data)));
     this.#items.push(item);
     this.#itemBytes.push(size);
     this.#bytes += size;
@@ -80,11 +82,15 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
 
   /** Drops the messages with this id and their edits, or all messages if it is null. */
   delete(id: string | null): void {
-    const isKept = this.#items.map(({ message }) => !message || !isDeletedBy(id, message));
+    this.keep(({ message }) => !message || !isDeletedBy(id, message));
+    if (this.hasRoom) this.#parent.onRoom();
+  }
+
+  keep(test: (item: Unread<T>, index: number) => boolean): void {
+    const isKept = this.#items.map(test);
     this.#items = this.#items.filter((_, i) => isKept[i]);
     this.#itemBytes = this.#itemBytes.filter((_, i) => isKept[i]);
     this.#bytes = this.#itemBytes.reduce((sum, size) => sum + size, 0);
-    if (this.hasRoom) this.#parent.onRoom();
   }
 
   /** Applies an edit to its message if that is still unread, because the application gets the event `edited` before that message. */

@@ -101,6 +101,13 @@ export class Dispatcher<T> {
     for (const backlog of this.#backlogs) backlog.delete(id);
   }
 
+  /** Removes the unread items after the first `count`, unless several loops read. Returns whether it has. */
+  truncate(count: number): boolean {
+    const [backlog, other] = this.#backlogs;
+    if (!other) backlog?.keep((_, index) => index < count);
+    return !other;
+  }
+
   /** Loops still get their unread messages. `isReported`: the application gets the error elsewhere, so it needs no warning. */
   end(error?: Error, isReported = false): void {
     if (this.#end) return;

@@ -46,7 +46,12 @@ export interface PatternHost {
   isForApplication(message: WireMessage): boolean;
   /** The pause between pages. `isBusy`: a pause would make the pages fewer and larger. */
   paceMs(isBusy: boolean): number;
+  /** A page was added to `unread`. */
+  onAppended?(): void;
 }
+
+/** The end of a page is an item too, because it moves the position. */
+type Item = WireMessage | PatternGap | { readonly position: string };
 
 type ItemEvent = 'message' | 'edited' | 'deleted' | 'ended' | 'gap';
 
@@ -56,9 +61,15 @@ export class PatternReader {
   readonly #dispatcher: Dispatcher<unknown>;
   /** The newest version of each recent message and edit, to recognise duplicates and outdated edits. */
   readonly #recent = new Map<string, string>();
-  /** The pages whose items the application has not received yet. */
-  readonly #pages: PageAnswer[] = [];
   readonly #batching = new Batching();
+  /** What the application has not received yet. The first item is being delivered. */
+  readonly unread: Item[] = [];
+  /** The ends of pages in `unread`. */
+  #pages = 0;
+  /** Where the next page begins. */
+  #readUpTo = '';
+  /** No further page is read until the application has received everything. */
+  #isPaused = false;
   readonly #sleepers: (() => void)[] = [];
   /** With `start`: the position at which the subscription began. `start` asks only for what is kept, so earlier gaps are not errors. */
   #startPosition: string | undefined;
@@ -82,7 +93,6 @@ export class PatternReader {
 
   start(options: PatternOptions): void {
     this.#read(options).catch((error: Error) => this.end(error));
-    void this.#deliver();
   }
 
   /** Lets reading and delivery check whether they can continue, for example after a listener was added. */
@@ -90,11 +100,19 @@ export class PatternReader {
     for (const resolve of this.#sleepers.splice(0)) resolve();
   }
 
+  /** Removes the unread items after the first `count`. Once the application has received the others, they are read again. */
+  pauseAfter(count: number): void {
+    this.#isPaused = true;
+    if (this.unread.splice(count).length > 0) this.#readUpTo = this.unread.at(-1)!.position;
+    this.#pages = this.unread.filter(isPageEnd).length;
+  }
+
   end(cause?: Error): void {
     // after the application has closed the subscription, a failed request no longer concerns it
     const error = this.#progress.closed ? undefined : cause;
     clearTimeout(this.#unclaimedTimer);
     this.#progress.closed = true;
+    this.unread.length = 0;
     this.wake();
     this.#dispatcher.end(error);
   }
@@ -109,28 +127,43 @@ export class PatternReader {
     const values = progress.state as PatternValues;
     const state = wantsState ? new PatternKeys(progress.match, values, (request) => this.#ask(request)) : undefined;
     if (after === 'start') this.#startPosition = (await this.#readPage('now')).position;
-    let page = await this.#readPage(after);
-    progress.position = after === 'now' ? page.position : after;
+    this.#append(await this.#readPage(after));
+    const position = after === 'now' ? this.#readUpTo : after;
+    progress.position = position;
     await state?.load();
     this.#emitState(state, { isFirst: true });
-    if (!progress.closed) this.#host.emit('subscribed', { position: progress.position });
+    if (!progress.closed) this.#host.emit('subscribed', { position });
+    void this.#deliver();
     for (;;) {
-      // an empty page only moves the position, so merge it into the last page, unless that is page 0, which is being delivered
-      const last = this.#pages.length - 1;
-      if (last > 0 && itemsOf(page).length === 0)
-        this.#pages[last] = { ...this.#pages[last]!, position: page.position };
-      else this.#pages.push(page);
-      this.wake();
-      while (this.#pages.length > PAGES_MAX && !progress.closed) {
+      while ((this.#isPaused || this.#pages > PAGES_MAX) && !progress.closed) {
         // the state stays current while the application takes no messages
         if (state) await state.follow(await this.#readPage(state.position, { wait: 1 }));
         else await this.#waitForWake();
         this.#emitState(state);
       }
-      page = await this.#readPage(page.position, { wait: PATTERN_WAIT_S });
-      await state?.follow(page);
-      this.#emitState(state);
+      await this.#readNext(state);
     }
+  }
+
+  async #readNext(state: PatternKeys | undefined): Promise<void> {
+    const after = this.#readUpTo;
+    const page = await this.#readPage(after, { wait: PATTERN_WAIT_S });
+    await state?.follow(page);
+    this.#emitState(state);
+    // `pauseAfter` may have gone back meanwhile
+    if (after === this.#readUpTo) this.#append(page);
+  }
+
+  #append(page: PageAnswer): void {
+    const { unread } = this;
+    const items = itemsOf(page);
+    // an empty page only moves the position, so it replaces the end of the previous one
+    if (items.length === 0 && unread.length > 1 && isPageEnd(unread.at(-1)!)) unread.pop();
+    else this.#pages++;
+    unread.push(...items, { position: page.position });
+    this.#readUpTo = page.position;
+    this.#host.onAppended?.();
+    this.wake();
   }
 
   /** `wait`: for how many seconds the node may delay its answer while it has no message. */
@@ -169,23 +202,26 @@ export class PatternReader {
   async #deliver(): Promise<void> {
     const progress = this.#progress;
     while (!progress.closed) {
-      const [page] = this.#pages;
-      if (page === undefined) {
+      const [item] = this.unread;
+      if (item === undefined) {
+        this.#isPaused = false;
+        this.wake();
         await this.#waitForWake();
-        continue;
-      }
-      for (const item of itemsOf(page)) {
+      } else if (isPageEnd(item)) {
+        progress.position = item.position;
+        this.unread.shift();
+        this.#pages--;
+        this.wake();
+      } else {
         const event = this.#recordAndClassify(item);
         if (event === 'message' && !this.#dispatcher.hasReceiver) this.#warnLaterIfUnclaimed();
         while (event && !progress.closed && !this.#isReadyFor(event)) await this.#waitForWake();
         if (progress.closed) return;
         progress.position = item.position;
+        this.unread.shift();
         if ('reason' in item) this.#emitGap(item);
         else if (event) this.#emit(event, item);
       }
-      if (!progress.closed) progress.position = page.position;
-      this.#pages.shift();
-      this.wake();
     }
   }
 
@@ -235,6 +271,10 @@ export class PatternReader {
   #waitForWake(): Promise<void> {
     return new Promise((resolve) => this.#sleepers.push(resolve));
   }
+}
+
+function isPageEnd(item: Item): item is Exclude<Item, WireMessage | PatternGap> {
+  return !('channel' in item);
 }
 
 export function pause(ms: number): Promise<void> {

@@ -18,7 +18,7 @@ async function runApp(heapMiB: number, options: object, body: string) {
     const result = await (async () => { ${body} })();
     await node.close();
     console.log(JSON.stringify({ result, memoryMiB: node.options.historyMemory / 2 ** 20 }));`;
-  const args = [`--max-old-space-size=${heapMiB}`, '--input-type=module', '--eval', program];
+  const args = [`--max-old-space-size=${heapMiB}`, '--expose-gc', '--input-type=module', '--eval', program];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args);
   return { ...JSON.parse(stdout), log: stderr };
 }
@@ -48,6 +48,52 @@ test.serial('publishes that the app does not await are refused before they fill 
   );
   t.deepEqual(result, ['overloaded']);
 });
+
+test.serial('publishes in one long loop are refused before they fill the heap', async (t) => {
+  const { result } = await runApp(
+    128,
+    {},
+    `const outcomes = new Set();
+     const note = ({ code }) => outcomes.add(code);
+     for (let i = 0; i < 10_000; i++) node.publish('news', 'x'.repeat(20_000)).catch(note);
+     await node.publish('news', 1).catch(note);
+     return [...outcomes];`,
+  );
+  t.deepEqual(result, ['overloaded']);
+});
+
+const GRAPHQL = new URL('../../lib/adapters/graphql/index.js', import.meta.url).href;
+/** Each opens a reader of `channel`, and returns its iterator. */
+const READERS = {
+  loops: 'node.subscribe(channel)[Symbol.asyncIterator]()',
+  'loops with a listener': `node.subscribe(channel).on('message', () => {})[Symbol.asyncIterator]()`,
+  'loops over a pattern': `node.subscribe({ match: channel + '*' })[Symbol.asyncIterator]()`,
+  'GraphQL subscriptions': 'graphql.createPubSub(node).asyncIterableIterator(trigger)',
+  'event streams': `halod.toEventStream(node, channel, new Request('http://127.0.0.1/')).body.values()`,
+};
+
+for (const [kind, open] of Object.entries(READERS)) {
+  test.serial(`stalled ${kind} do not keep what is published meanwhile`, async (t) => {
+    const { result } = await runApp(
+      128,
+      { history: 10 },
+      `const [halod, graphql] = [await import('${ENTRY}'), await import('${GRAPHQL}')];
+       const usedMiB = () => (gc(), gc(), (process.memoryUsage().heapUsed + process.memoryUsage().external) / 2 ** 20);
+       const readers = Array.from({ length: 40 }, (_, n) => {
+         const [trigger, channel] = [n + ':', graphql.channelOf(n + ':')];
+         const iterator = ${open};
+         iterator.next().then(() => iterator.next()).catch(() => {});
+         return { channel, iterator };
+       });
+       const before = usedMiB();
+       const rows = Array.from({ length: 1_000 }, (_, id) => ({ id, city: 'Paris', status: 'on its way' }));
+       for (let i = 0; i < 50; i++) await Promise.all(readers.map(({ channel }) => node.publish(channel, rows)));
+       return [usedMiB() - before, readers.length];`,
+    );
+    // the budget has 16 MiB and the history at most 32, whereas 90 MiB were published
+    t.true(result[0] < 64, `${result[0]} MiB`);
+  });
+}
 
 test.serial('stored history that exceeds the default of a smaller machine stays until the option is set', async (t) => {
   const data = await mkdtemp(join(tmpdir(), 'halod-small-'));

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { PubSubEngine } from 'graphql-subscriptions';
-import type { Node } from '../../index.js';
+import type { HalodError, Node } from '../../index.js';
 import { checkVersions } from '../../libraries/versions.js';
 import { isJoining, positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
@@ -17,6 +17,8 @@ checkVersions('graphql-subscriptions');
  * @interface
  */
 export type TriggerOptions = Omit<NonNullable<Parameters<Node['subscribe']>[1]>, 'state' | 'signal'>;
+
+type TriggerSubscription = ReturnType<Node['subscribe']>;
 
 /** The options of `pubsub.subscribe`. */
 export interface ListenerOptions extends TriggerOptions {
@@ -44,7 +46,7 @@ export function createPubSub(node: Node): ChannelPubSub {
 /** A `PubSubEngine` in which each trigger is a halod channel. */
 export class ChannelPubSub extends PubSubEngine {
   readonly #node: Node;
-  readonly #subscriptions = new Map<number, ReturnType<Node['subscribe']>>();
+  readonly #subscriptions = new Map<number, TriggerSubscription>();
   #lastId = 0;
 
   /** Does the same as `createPubSub`. */
@@ -69,20 +71,29 @@ export class ChannelPubSub extends PubSubEngine {
     onPayload: (payload: T) => void,
     { onError = ({ message }) => warn(this.#node, message), ...start }: ListenerOptions = {},
   ): Promise<number> {
+    return this.#open(trigger, start, (subscription) => {
+      let hasBegun = !mayBeginWithGap(start);
+      subscription.on('message', ({ data }) => {
+        hasBegun = true;
+        onPayload(data as T);
+      });
+      subscription.on('gap', () => {
+        if (hasBegun) onError(missedError(trigger));
+      });
+      subscription.once('subscribed', () => subscription.on('error', onError));
+    });
+  }
+
+  async #open(
+    trigger: string,
+    start: TriggerOptions,
+    read: (subscription: TriggerSubscription) => void,
+  ): Promise<number> {
     // a GraphQL client cannot wait until its subscription is active, so include what is published while the node joins
     if (isJoining(this.#node) && !start.last && (start.after ?? 'now') === 'now')
       start = { after: await positionNow(this.#node, channelOf(trigger)) };
     const subscription = this.#node.subscribe(channelOf(trigger), start);
-    // with `last` or `after: 'start'`, a gap before the first payload is expected, and is not an error
-    let hasBegun = !start.last && start.after !== 'start';
-    subscription.on('message', ({ data }) => {
-      hasBegun = true;
-      onPayload(data as T);
-    });
-    subscription.on('gap', () => {
-      if (hasBegun) onError(new Error(`payloads of ${trigger} were missed, and are no longer kept`));
-    });
-    subscription.once('subscribed', () => subscription.on('error', onError));
+    read(subscription);
     await once(subscription, 'subscribed');
     const id = ++this.#lastId;
     this.#subscriptions.set(id, subscription);
@@ -96,28 +107,68 @@ export class ChannelPubSub extends PubSubEngine {
   }
 
   /**
-   * Returns an iterator for a subscription resolver. If missed payloads are no longer kept, the iterator throws, so
-   * that the client can query the current state.
+   * Returns an iterator for a subscription resolver. While its client is slow, the payloads wait in the history. If
+   * missed payloads are no longer kept, the iterator throws, so that the client can query the current state.
    */
   override asyncIterableIterator<T>(
     triggers: string | readonly string[],
     options: TriggerOptions = {},
   ): ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>> {
-    // the package's iterator calls `subscribe` without the options, so add them here
+    // the package's iterator has a queue without a limit, so it only gets as many payloads as it was asked for
+    let wanted = 0;
+    const sleepers: (() => void)[] = [];
+    const pump = async (trigger: string, subscription: TriggerSubscription, enqueue: (value: unknown) => void) => {
+      for await (const value of payloadsOf(trigger, subscription, options)) {
+        while (wanted === 0) await new Promise<void>((wake) => sleepers.push(wake));
+        wanted--;
+        enqueue(value);
+      }
+    };
     const engine = {
-      // an error waits in the same queue as the payloads, which are JSON or bytes and so never errors themselves
       subscribe: (trigger: string, enqueue: (value: unknown) => void) =>
-        this.subscribe(trigger, enqueue, { ...options, onError: enqueue }),
+        this.#open(trigger, options, (subscription) => void pump(trigger, subscription, enqueue)),
       unsubscribe: (id: number) => this.unsubscribe(id),
     };
     const iterator = PubSubEngine.prototype.asyncIterableIterator.call(engine as unknown as PubSubEngine, triggers);
     const next = iterator.next.bind(iterator);
     iterator.next = async () => {
+      wanted++;
+      for (const wake of sleepers.splice(0)) wake();
       const result = await next();
       return result.value instanceof Error ? iterator.throw(result.value) : result;
     };
     return iterator as never;
   }
+}
+
+/** Yields the payloads, and then the error if there is one. Payloads are JSON or bytes, and so never errors themselves. */
+async function* payloadsOf(
+  trigger: string,
+  subscription: TriggerSubscription,
+  start: TriggerOptions,
+): AsyncGenerator<unknown> {
+  const ignoreGap = (): void => undefined;
+  // a gap at the beginning directly follows this event, and a listener keeps it from failing the loop
+  subscription.once('subscribed', ({ recovered }) => {
+    if (!recovered && mayBeginWithGap(start)) subscription.once('gap', ignoreGap);
+  });
+  try {
+    for await (const { data } of subscription) {
+      subscription.off('gap', ignoreGap);
+      yield data;
+    }
+  } catch (error) {
+    yield (error as HalodError).code === 'gap' ? missedError(trigger) : error;
+  }
+}
+
+/** These starts only ask for what is kept, so a gap before the first payload is not an error. */
+function mayBeginWithGap({ last, after }: TriggerOptions): boolean {
+  return Boolean(last) || after === 'start';
+}
+
+function missedError(trigger: string): Error {
+  return new Error(`payloads of ${trigger} were missed, and are no longer kept`);
 }
 
 /** Returns the channel that a trigger is published to, for example to pass it to `node.history`. */

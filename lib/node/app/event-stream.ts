@@ -4,15 +4,36 @@ import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
+import type { Entry } from '../../wire/entry/entry.js';
 import type { After, ServerMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
-import { bufferOf, frameOf, jsonOfMessage, positionOf, sseBlock } from '../entrances/connections/frames.js';
+import {
+  bufferOf,
+  type ClientFrame,
+  frameOf,
+  jsonOfMessage,
+  positionOf,
+  sseBlock,
+  streamFrame,
+} from '../entrances/connections/frames.js';
 import { SSE_START } from '../entrances/http/event-source.js';
 import { AppSession, type AppSessionContext } from './app-session.js';
+import { BudgetedQueue, type ReaderBudget } from './reader-budget.js';
+
+interface EventStreamContext extends AppSessionContext {
+  readonly readerBudget: ReaderBudget;
+}
+
+interface Block {
+  readonly frame: ClientFrame;
+}
+
+/** All streams of a channel share the block of an entry. */
+const blocks = new WeakMap<Entry, Block & { readonly position: string }>();
 
 export interface EventStreamHost {
   /** Rejects if the node has closed, or does not start in time. */
-  whenServing(): Promise<AppSessionContext>;
+  whenServing(): Promise<EventStreamContext>;
   /** The node closes these streams when it stops serving. */
   readonly open: Set<EventStream>;
 }
@@ -28,6 +49,15 @@ export class EventStream {
   #after: After;
   #phase: 'unread' | 'reading' | 'paused' | 'closed' = 'unread';
   #session: AppSession | undefined;
+  /** What the reader has not asked for yet. `after` is the position at which the stream resumes behind the block. */
+  #unread: { readonly block: Block; readonly after: After }[] = [];
+  #unreadBytes = 0;
+  #isReaderWaiting = false;
+  #budget: ReaderBudget | undefined;
+  readonly #queue = new BudgetedQueue({
+    queued: () => this.#unread.values().map(({ block }) => block),
+    shed: (count) => this.#pause(count),
+  });
   #heartbeat: NodeJS.Timeout | undefined;
   #hasSubscribed = false;
   #wasReadSinceHeartbeat = false;
@@ -42,18 +72,21 @@ export class EventStream {
         start: (controller) => {
           this.#controller = controller;
         },
-        pull: () => this.#onAllRead(),
-        cancel: () => this.#release(),
+        pull: () => this.#onRead(),
+        cancel: () => {
+          this.#unread = [];
+          this.#release();
+        },
       },
       // nothing starts before the first read, because a framework may drop the body, as it does for HEAD
-      { highWaterMark: 0, size: (chunk) => chunk.length },
+      { highWaterMark: 0 },
     );
   }
 
   readonly close = (): void => {
     if (this.#phase === 'closed') return;
     this.#release();
-    this.#controller.close();
+    if (this.#unread.length === 0) this.#controller.close();
   };
 
   #release(): void {
@@ -64,12 +97,23 @@ export class EventStream {
     this.#host.open.delete(this);
   }
 
-  #onAllRead(): void {
+  #onRead(): void {
     this.#wasReadSinceHeartbeat = true;
+    this.#budget?.onActive(this.#queue);
+    if (this.#unread.length > 0) return this.#passOnUnread();
+    this.#isReaderWaiting = true;
     if (this.#phase === 'unread') this.#start();
     if (this.#phase !== 'paused') return;
     this.#phase = 'reading';
     this.#read().catch((error: HalodError) => this.#refuse(error));
+  }
+
+  #passOnUnread(): void {
+    const { frame } = this.#unread.shift()!.block;
+    this.#unreadBytes -= frame.length;
+    const isLast = this.#phase === 'closed' && this.#unread.length === 0;
+    this.#controller.enqueue(bufferOf(frame));
+    if (isLast) this.#controller.close();
   }
 
   #start(): void {
@@ -77,24 +121,27 @@ export class EventStream {
     for (const signal of this.#signals) signal.addEventListener('abort', this.close);
     this.#heartbeat = setInterval(() => this.#onHeartbeat(), TIMEOUTS.clientPingMs).unref();
     this.#phase = 'paused';
-    this.#send(Buffer.from(SSE_START));
+    this.#send({ frame: SSE_START });
   }
 
   #onHeartbeat(): void {
     // the reader is stuck, or it has left and the framework has not reported that
     if (!this.#wasReadSinceHeartbeat) return this.close();
     this.#wasReadSinceHeartbeat = false;
-    this.#send(Buffer.from(':\n\n'));
+    this.#send({ frame: ':\n\n' });
   }
 
   async #read(): Promise<void> {
     const context = await this.#host.whenServing();
     if (this.#phase === 'closed') return;
     this.#host.open.add(this);
+    this.#budget = context.readerBudget;
     this.#session = new AppSession(this.#channel, this.#after, context, {
       onEntry: (entry) => {
-        this.#after = positionOf(entry);
-        this.#send(bufferOf(frameOf(entry, 'sse')));
+        const block = blocks.get(entry) ?? { frame: frameOf(entry, 'sse'), position: positionOf(entry) };
+        blocks.set(entry, block);
+        this.#after = block.position;
+        this.#send(block);
       },
       onControl: (message) => this.#onControl(message),
       onUnserved: (error) => this.#refuse(error),
@@ -110,20 +157,36 @@ export class EventStream {
       // with this id, a reader that loses its server before the first message resumes from here, and not from a later `now`
       if (isStartWord(this.#after)) this.#after = message.position;
     } else return;
-    this.#send(Buffer.from(sseBlock(message.type, this.#after, jsonOfMessage(message))));
+    this.#send({ frame: streamFrame(sseBlock(message.type, this.#after, jsonOfMessage(message))) });
   }
 
   #refuse(error: HalodError): void {
     if (this.#phase === 'closed') return;
-    this.#send(Buffer.from(sseBlock('refused', '', jsonOfMessage({ type: 'error', error: error.toBody() }))));
+    this.#send({
+      frame: streamFrame(sseBlock('refused', '', jsonOfMessage({ type: 'error', error: error.toBody() }))),
+    });
     this.close();
   }
 
-  #send(chunk: Uint8Array): void {
-    this.#controller.enqueue(chunk);
-    if (-this.#controller.desiredSize! <= LIMITS.clientQueueBytesMax) return;
-    // further messages wait in the channel's history, until all that is queued has been read
-    this.#phase = 'paused';
+  #send(block: Block): void {
+    if (this.#isReaderWaiting) {
+      this.#isReaderWaiting = false;
+      this.#budget?.onActive(this.#queue);
+      return this.#controller.enqueue(bufferOf(block.frame));
+    }
+    this.#unread.push({ block, after: this.#after });
+    this.#unreadBytes += block.frame.length;
+    if (this.#unreadBytes > LIMITS.clientQueueBytesMax) this.#pause(Number.POSITIVE_INFINITY);
+    this.#budget?.add(this.#queue, block, block.frame.length);
+    this.#budget?.enforce(this.#queue);
+  }
+
+  /** The messages after the first `count` unread blocks wait in the channel's history, until those have been read. */
+  #pause(count: number): void {
     this.#session?.end();
+    if (this.#phase !== 'closed') this.#phase = 'paused';
+    if (count >= this.#unread.length) return;
+    for (const { block } of this.#unread.splice(count)) this.#unreadBytes -= block.frame.length;
+    this.#after = this.#unread.at(-1)!.after;
   }
 }

@@ -1,20 +1,31 @@
 /** What `node.subscribe({ match })` returns: a subscription to all channels that match a pattern. */
 
 import { EventEmitter } from 'node:events';
+import { setImmediate as nextTask } from 'node:timers/promises';
 import type { HalodError } from '../../base/errors.js';
 import { APP_GRANTS } from '../../core/delivery/grants.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import { PatternReader } from '../../reader/pattern-reader.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import type { PageAnswer, PageQuestion } from '../../wire/client/pattern-pages.js';
+import type { Entry } from '../../wire/entry/entry.js';
 import type { WireMessage } from '../../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../process/core-queries.js';
 import { type PatternContext, PendingReads, readPageOrState, UNSERVED } from '../services/patterns/pages.js';
+import { BudgetedQueue, type ReaderBudget } from './reader-budget.js';
 import { emitIsolated } from './subscription.js';
 
 /** The pause between the pages of a busy pattern. */
 const PACE_MS = 2;
+/** About the memory of parsed data for each character of its JSON, if it has many small objects. */
+const PARSED_BYTES_PER_CHARACTER = 6;
+/** A page with more data is parsed in a task of its own. So the budget counts it before the next reader parses its page. */
+const SMALL_PAGE_BYTES = 16 * 1024;
+
+interface PatternSubscriptionContext extends PatternContext {
+  readonly readerBudget: ReaderBudget;
+}
 
 type Events<T, Value> = { [Name in keyof PatternEvents<T, Value>]: [event: PatternEvents<T, Value>[Name]] } & {
   /** The node cannot serve the pattern for now. The subscription stays open, and continues where it was once the fault is over. */
@@ -44,17 +55,26 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
   closed = false;
   readonly #reader: PatternReader;
   readonly #pendingReads = new PendingReads();
+  readonly #queue = new BudgetedQueue({
+    queued: () => this.#reader.unread,
+    shed: (count) => this.#reader.pauseAfter(count),
+  });
+  #budget: ReaderBudget | undefined;
   #isUnserved = false;
 
-  constructor(match: string, options: PatternOptions, whenServing: () => Promise<PatternContext>) {
+  constructor(match: string, options: PatternOptions, whenServing: () => Promise<PatternSubscriptionContext>) {
     super();
     this.match = match;
     this.#reader = new PatternReader(this, {
       ask: async (request) => this.#ask(request, await whenServing()),
       emit: (event, value) => emitIsolated(this, event, value),
       hasListener: (event) => this.listenerCount(event) > 0,
-      isForApplication: () => true,
       paceMs: (isBusy) => (isBusy ? PACE_MS : 0),
+      isForApplication: () => {
+        this.#budget?.onActive(this.#queue);
+        return true;
+      },
+      onAppended: () => this.#budget?.enforce(this.#queue),
     });
     (this as EventEmitter).on('newListener', () => this.#reader.wake());
     this.#reader.start(options);
@@ -74,7 +94,10 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
     return this.#reader[Symbol.asyncIterator]() as AsyncIterableIterator<WireMessage<T>>;
   }
 
-  async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: PatternContext): Promise<PageAnswer> {
+  async #ask(
+    { channel, match, after = 'now', wait = 0 }: PageQuestion,
+    context: PatternSubscriptionContext,
+  ): Promise<PageAnswer> {
     // without `match`, the question is for a page of one channel's state, to which the limit of 1 does not apply
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };
@@ -85,6 +108,19 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
       throw error;
     });
     this.#isUnserved = false;
-    return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
+    const budget = context.readerBudget;
+    this.#budget = budget;
+    if (page.messages.reduce((sum, { entry }) => sum + bytesOf(entry), 0) > SMALL_PAGE_BYTES) await nextTask();
+    if (this.#reader.unread.length === 0) budget.onActive(this.#queue);
+    const messages = page.messages.map(({ entry, position }) => {
+      const message = { ...wireMessageOf(entry), position };
+      budget.add(this.#queue, message, bytesOf(entry));
+      return message;
+    });
+    return { ...page, messages };
   }
+}
+
+function bytesOf({ data }: Entry): number {
+  return typeof data === 'string' ? PARSED_BYTES_PER_CHARACTER * data.length : data.length;
 }

@@ -8,18 +8,24 @@ import { HalodError } from '../../base/errors.js';
 import type { MissedMessages } from '../../reader/backlog.js';
 import { Dispatcher } from '../../reader/dispatcher.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
-import { type Entry, positionAfter } from '../../wire/entry/entry.js';
-import { hasContent } from '../../wire/message-kind.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import { hasContent, isEnd } from '../../wire/message-kind.js';
 import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
 import type { StartOptions } from '../../wire/queries.js';
 import type { Stats } from '../process/stats.js';
 import { AppSession, type AppSessionContext } from './app-session.js';
+import { BudgetedQueue, type ReaderBudget } from './reader-budget.js';
 import { SubscriptionState } from './subscription-state.js';
+import { parsed, unparsedMessageOf } from './unparsed.js';
 
 export interface SubscriptionContext extends AppSessionContext {
   readonly stats: Stats;
+  readonly readerBudget: ReaderBudget;
 }
+
+/** Listeners of these events would get them twice if the subscription went back in the history. */
+const CONTENT_EVENTS = ['message', 'edited', 'deleted'] as const;
 
 /** The events of an `AppSubscription`, each with the arguments that its listeners receive. */
 export interface AppSubscriptionEvents<T = unknown, Value = unknown> {
@@ -81,7 +87,14 @@ export class AppSubscription<T = unknown, Value = unknown>
   #session: AppSession | null = null;
   /** Where to resume: at first the start that the app has chosen, later the position after the newest emitted message. */
   #after: After;
-  readonly #dispatcher: Dispatcher<T>;
+  readonly #dispatcher: Dispatcher<unknown>;
+  readonly #queue = new BudgetedQueue({
+    queued: () => this.#dispatcher.unread.values().map(({ message }) => message?.data),
+    shed: (count) => this.#shed(count),
+  });
+  #budget: ReaderBudget | undefined;
+  /** The budget has paused the subscription, until the loops have read everything. */
+  #isOverBudget = false;
 
   constructor(
     channel: string,
@@ -108,6 +121,7 @@ export class AppSubscription<T = unknown, Value = unknown>
         setImmediate(() => {
           if (!this.#dispatcher.isFull) this.resume();
         }),
+      onLoopWaiting: () => this.#resumeIfAllRead(),
       onLoopLeft: () => this.#onLoopLeft(),
     });
     (this as EventEmitter).on('newListener', (event) => {
@@ -157,7 +171,8 @@ export class AppSubscription<T = unknown, Value = unknown>
     const loop = this.#dispatcher.startLoop();
     if (this.#phase === 'idle') this.#read();
     for await (const message of loop) {
-      yield message;
+      this.#budget?.onActive(this.#queue);
+      yield parsed<T>(message);
       if (this.#signal?.aborted) return;
     }
   }
@@ -166,6 +181,24 @@ export class AppSubscription<T = unknown, Value = unknown>
   #onLoopLeft(): void {
     if (!this.#dispatcher.unclaimed?.length) this.#dispatcher.discardUnclaimed();
     else if (this.#phase === 'reading' || this.#phase === 'paused') this.#stopReading('idle');
+    this.#resumeIfAllRead();
+  }
+
+  #shed(count: number): void {
+    if (this.#phase === 'closed') return;
+    const before = this.#dispatcher.unread[count]?.before;
+    const mayGoBack = before !== undefined && CONTENT_EVENTS.every((event) => this.listenerCount(event) === 0);
+    if (mayGoBack && this.#dispatcher.truncate(count)) this.#after = before;
+    if (this.#phase !== 'reading') return;
+    this.#isOverBudget = true;
+    this.pause();
+  }
+
+  #resumeIfAllRead(): void {
+    if (!this.#isOverBudget || this.#dispatcher.unread.length > 0) return;
+    this.#isOverBudget = false;
+    // in a task of its own, so that a long history does not block the event loop
+    setImmediate(() => this.resume());
   }
 
   #followState(): SubscriptionState {
@@ -190,6 +223,8 @@ export class AppSubscription<T = unknown, Value = unknown>
   #read(): void {
     if (this.#channelState && !this.#channelState.isLoaded) return this.#stopReading('detached');
     this.#phase = 'reading';
+    this.#isOverBudget = false;
+    this.#budget = this.#context().readerBudget;
     this.#session = new AppSession(this.channel, this.#after, this.#context(), {
       onEntry: (entry) => this.#onEntry(entry),
       onControl: (message) => this.#onControl(message),
@@ -206,9 +241,11 @@ export class AppSubscription<T = unknown, Value = unknown>
 
   #onEntry(entry: Entry): void {
     if (!this.#dispatcher.hasReceiver) return this.#stopReading('idle');
-    const message = wireMessageOf(entry) as WireMessage<T>;
     const before = this.#after;
-    this.#after = positionAfter(entry);
+    if (this.#dispatcher.hasBusyLoop && !isSignal(entry)) return this.#enqueue(entry, before);
+    this.#budget?.onActive(this.#queue);
+    const message = wireMessageOf(entry);
+    this.#after = message.position;
     if (hasContent(message)) this.#dispatcher.push({ message, before });
     if (message.delete) {
       const id = message.data as string | null;
@@ -217,6 +254,15 @@ export class AppSubscription<T = unknown, Value = unknown>
     }
     if (message.end === 'error') this.#end(new HalodError('aborted', String(message.data)));
     else if (message.end === true) this.close();
+  }
+
+  #enqueue(entry: Entry, before: After): void {
+    const message = unparsedMessageOf(entry);
+    const { data } = message;
+    this.#after = message.position;
+    this.#dispatcher.push({ message, before, dataBytes: data.bytes });
+    this.#budget?.add(this.#queue, data, data.bytes);
+    this.#budget?.enforce(this.#queue);
   }
 
   #onControl(message: ServerMessage): void {
@@ -244,6 +290,8 @@ export class AppSubscription<T = unknown, Value = unknown>
     // `emit` throws an error that has no listener, and a publisher who caused the error must not crash the process
     if (event === 'error' && this.listenerCount(event) === 0) return false;
     if (event === 'close') return this.emit(event);
+    if (event === 'message' || event === 'edited')
+      return this.listenerCount(event) > 0 && this.emit(event, parsed<T>(value as WireMessage));
     if (event !== 'gap') return (this as EventEmitter).emit(event, value);
     const { reason, position } = value as MissedMessages;
     return this.emit(event, { reason, position });
@@ -256,6 +304,11 @@ export class AppSubscription<T = unknown, Value = unknown>
     this.#onClose(this);
     this.#dispatcher.end(error);
   }
+}
+
+/** Whether the subscription itself has to look at the data, or there is none. */
+function isSignal({ kind }: Entry): boolean {
+  return kind === 'deletion' || kind === 'erased' || isEnd(kind);
 }
 
 /** Like `emit`, but it never throws: the error of a listener becomes an uncaught exception, and `error` needs no listener. */

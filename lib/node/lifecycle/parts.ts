@@ -12,6 +12,7 @@ import { Intake } from '../access/limits/intake.js';
 import { OwnPublishes } from '../access/limits/own-publishes.js';
 import { AdminLog, describeAct } from '../access/logs/admin-log.js';
 import type { AppCalls, AppContext } from '../app/calls.js';
+import { ReaderBudget } from '../app/reader-budget.js';
 import { StreamPongs } from '../app/stream-pongs.js';
 import { Unreached } from '../app/unreached.js';
 import { Webhooks } from '../app/webhooks.js';
@@ -169,6 +170,7 @@ export function createContext(parts: NodeParts, identity: Identity, url: string)
     retryOrder: new RetryOrder(),
     bodies: { ofApps: bodyBudget(), ofClients: bodyBudget() },
     backlog,
+    readerBudget: new ReaderBudget(options.clientMemory),
     pinger: parts.pinger,
     trend: parts.trend,
     certificate: parts.listeners.certificate,
