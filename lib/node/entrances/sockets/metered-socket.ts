@@ -3,7 +3,7 @@ import { CLOSE } from '../../../base/errors.js';
 import { type SocketClose, WINDOW_BYTES } from '../../../wire/client/socket-stream.js';
 import type { Pausable } from '../../access/limits/quota.js';
 import type { Allowance } from '../../access/limits/quotas.js';
-import { unreadInputBytes } from '../../process/net/ws-internals.js';
+import { unreadInputMemory } from '../../process/net/ws-internals.js';
 import type { ClientSocket, FrameReceiver } from '../connections/client-socket.js';
 import { closeReason } from '../connections/frames.js';
 import type { Pingable } from '../connections/pinger.js';
@@ -43,7 +43,7 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
   }
 
   get unreadBytes(): number {
-    return unreadInputBytes(this.#ws);
+    return unreadInputMemory(this.#ws);
   }
 
   send(data: Uint8Array, onSent?: () => void): void {

@@ -18,7 +18,8 @@ import {
   limitPayload,
   payloadLimitOf,
   socketOf,
-  unreadInputBytes,
+  unreadInputMemory,
+  watchUnreadInput,
 } from '../../process/net/ws-internals.js';
 import type { ClientSocket, FrameReceiver } from '../connections/client-socket.js';
 import type { Departures } from '../connections/departures.js';
@@ -92,6 +93,7 @@ export abstract class WebSocketConnection<Command>
       limitPayload(ws, Math.min(LIMITS.unauthenticatedFrameBytesMax + extraBytes, LIMITS.clientFrameBytesMax));
     context.stats.webSockets++;
     ws.connection = this;
+    watchUnreadInput(ws, this);
     ws.departures = context.departures;
     const { socket } = this;
     if (socket !== null) context.departures.watch(socket);
@@ -161,6 +163,10 @@ export abstract class WebSocketConnection<Command>
     this.allowance?.spend(this, 1, data.length);
   }
 
+  onUnreadInput(): void {
+    this.context.backlog.update(this);
+  }
+
   onProtocolError(error: NodeJS.ErrnoException): void {
     this.context.stats.badFrames++;
     const isTooLarge = error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
@@ -180,7 +186,6 @@ export abstract class WebSocketConnection<Command>
     if (this.isClosed) return;
     // a paused connection cannot receive the answer to a ping, so it must not time out
     if (this.#ws.isPaused) this.alive = true;
-    if (unreadInputBytes(this.#ws) > 0) this.context.backlog.update(this);
     this.#bytesReadAtPing = this.socket?.bytesRead ?? 0;
     this.push(PING_FRAME);
   }
@@ -211,7 +216,7 @@ export abstract class WebSocketConnection<Command>
   }
 
   override get waitingBytes(): number {
-    return super.waitingBytes + unreadInputBytes(this.#ws);
+    return super.waitingBytes + unreadInputMemory(this.#ws);
   }
 
   protected get socket(): Socket | null {

@@ -9,6 +9,15 @@ import { WebSocket } from 'ws';
 import { LIMITS } from '../../../base/limits.js';
 import { BINARY_FRAME, binaryPayloadAt } from './frame-head.js';
 
+interface InputWatcher {
+  /** A read has left bytes that ws cannot pass on yet. */
+  onUnreadInput(): void;
+}
+
+const WATCHER = Symbol('watcher');
+/** About the memory of a buffer besides its content. */
+const PIECE_BYTES = 400;
+
 interface Receiver extends Pick<Writable, 'writable' | 'on'> {
   _maxPayload: number;
   /** While true, ws continues with the next frame in its buffer. */
@@ -19,7 +28,11 @@ interface Receiver extends Pick<Writable, 'writable' | 'on'> {
   /** Both are 0 between two messages. */
   readonly _state: number;
   readonly _fragmented: number;
+  /** The pieces of those bytes. They only refine a count, so they need not exist. */
+  readonly _buffers?: readonly Buffer[];
+  readonly _fragments?: readonly Buffer[];
   write(bytes: Buffer): boolean;
+  [WATCHER]?: InputWatcher;
 }
 
 const NO_BYTES = Buffer.alloc(0);
@@ -149,4 +162,27 @@ export function readWholeMessages(ws: WebSocket, isMasked: boolean, onMessage: (
 export function unreadInputBytes(ws: WebSocket): number {
   const receiver = ws.readyState === WebSocket.CLOSED ? null : receiverOf(ws);
   return receiver === null ? 0 : unreadBytesOf(receiver);
+}
+
+/** The memory that those bytes take. They may have come one by one, and a fragment keeps the whole read that it came in. */
+export function unreadInputMemory(ws: WebSocket): number {
+  if (unreadInputBytes(ws) === 0) return 0;
+  const { _bufferedBytes, _buffers = [], _fragments = [] } = receiverOf(ws)!;
+  let bytes = _bufferedBytes + PIECE_BYTES * (_buffers.length + _fragments.length);
+  for (const read of new Set(_fragments.map(({ buffer }) => buffer))) bytes += read.byteLength;
+  return bytes;
+}
+
+export function watchUnreadInput(ws: WebSocket, watcher: InputWatcher): void {
+  const receiver = receiverOf(ws);
+  if (receiver === null) return;
+  receiver[WATCHER] = watcher;
+  receiver.write = writeAndReport;
+}
+
+/** One function for all connections, because a closure for each would cost memory. */
+function writeAndReport(this: Receiver, chunk: Buffer): boolean {
+  const hasRoom = (Object.getPrototypeOf(this) as Receiver).write.call(this, chunk);
+  if (unreadBytesOf(this) > 0) this[WATCHER]!.onUnreadInput();
+  return hasRoom;
 }
