@@ -22,6 +22,9 @@ import type { Turns } from './turns.js';
 /** The memory for remembered verdicts. Each verdict counts as its message's data plus `VERDICT_BYTES`. */
 const REMEMBERED_BYTES_MAX = 16 * 1024 * 1024;
 const VERDICT_BYTES = 1_000;
+/** The memory for messages that wait for the app. Each counts as its data plus `WAITING_MESSAGE_BYTES`, mostly for promises. */
+const WAITING_BYTES_MAX = 48 * 1024 * 1024;
+const WAITING_MESSAGE_BYTES = 3_000;
 const HOW_TO_STOP =
   'a user cannot end a stream with data of their own; to stop it, publish "stopped" with end: "error"';
 
@@ -66,6 +69,7 @@ export class PublishChecks {
    */
   readonly #remembered = new Map<string, Verdict>();
   readonly #rememberedBytes = new FairShares(REMEMBERED_BYTES_MAX);
+  readonly #waitingBytes = new FairShares(WAITING_BYTES_MAX);
 
   constructor(context: () => CheckContext, mayBeStopped: (channel: string) => Promise<boolean>) {
     this.#mayBeStopped = mayBeStopped;
@@ -82,10 +86,23 @@ export class PublishChecks {
 
   /** The messages as they are to be stored; a refused one has an `error`. */
   async check(client: Client, items: readonly PublishItem[], appCalls: Turns): Promise<PublishItem[]> {
+    const account = accountOf(client.user, client.grants);
+    // a message to many channels has its data only once
+    const dataBytes = items.reduce((sum, { data }, i) => sum + (data === items[i - 1]?.data ? 0 : data.length), 0);
+    const bytes = dataBytes + items.length * WAITING_MESSAGE_BYTES;
+    if (!this.#waitingBytes.admits(account, bytes)) {
+      const error = new HalodError('overloaded', 'too many messages are waiting for the application; try again');
+      return items.map((item) => ({ ...item, error: item.error ?? error }));
+    }
     const arrivedAt = this.#context().now();
     const batch: Batch = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
-    const verdicts = await Promise.all(items.map((item) => this.#enqueue(batch, item, appCalls)));
-    return verdicts.map(({ checked }) => checked);
+    this.#waitingBytes.add(account, bytes);
+    try {
+      const verdicts = await Promise.all(items.map((item) => this.#enqueue(batch, item, appCalls)));
+      return verdicts.map(({ checked }) => checked);
+    } finally {
+      this.#waitingBytes.add(account, -bytes);
+    }
   }
 
   #enqueue(batch: Batch, sent: PublishItem, appCalls: Turns): Promise<Verdict> {

@@ -44,3 +44,23 @@ test('a user cannot store objects or bytes past the schema as the reason of a st
     [undefined, undefined, 'bad-request', 'bad-request'],
   );
 });
+
+test('while the app is slow, the users with the most waiting messages are refused, until it has answered', async (t) => {
+  const checks = new PublishChecks(
+    () => context as never,
+    async () => false,
+  );
+  const app = Promise.withResolvers<void>();
+  const slowly = { run: (_: string, call: () => unknown) => app.promise.then(call) } as Turns;
+  const send = async (user: string, count: number, data = '1') => {
+    const items = Array.from({ length: count }, (_, n) => ({ channel: `room:${n}`, data }));
+    const checked = await checks.check({ user, grants: ALL_GRANTS, firstConnectedAt: 0 }, items, slowly);
+    return [...new Set(checked.map(({ error }) => error?.code))];
+  };
+  const ofAnn = Array.from({ length: 20 }, () => send('ann', 1_000));
+  const ofBob = send('bob', 1);
+  app.resolve();
+  t.deepEqual([await ofAnn[0], await ofAnn.at(-1), await ofBob], [[undefined], ['overloaded'], [undefined]]);
+  await Promise.all(ofAnn);
+  t.deepEqual(await send('ann', 1_000, `"${'x'.repeat(60_000)}"`), [undefined]);
+});
