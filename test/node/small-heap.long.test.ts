@@ -90,8 +90,8 @@ for (const [kind, open] of Object.entries(READERS)) {
        for (let i = 0; i < 50; i++) await Promise.all(readers.map(({ channel }) => node.publish(channel, rows)));
        return [usedMiB() - before, readers.length];`,
     );
-    // the budget has 16 MiB and the history at most 32, whereas 90 MiB were published
-    t.true(result[0] < 64, `${result[0]} MiB`);
+    // 90 MiB were published; the history may take 32, the budget 16, and each reader holds a message or two
+    t.true(result[0] < 80, `${result[0]} MiB`);
   });
 }
 
