@@ -121,7 +121,8 @@ export class ChannelPubSub extends PubSubEngine {
       for await (const value of payloadsOf(trigger, subscription, options)) {
         while (wanted === 0) await new Promise<void>((wake) => sleepers.push(wake));
         wanted--;
-        enqueue(value);
+        // this only rejects if a subscription has failed to start, which `next` reports
+        await Promise.resolve(enqueue(value)).catch(() => undefined);
       }
     };
     const engine = {
