@@ -33,7 +33,7 @@ function threeNodes() {
     const answer = question(new Inspector({ core: nodes[0].core, trend, now })).finally(() => {
       isDone = true;
     });
-    for (let ms = 0; !isDone && ms < 10_000; ms += 10) await Promise.resolve(cluster.run(10));
+    for (let ms = 0; !isDone && ms < 10_000; ms++) await Promise.resolve(cluster.run(1));
     return answer;
   };
   const read = (node: TestNode, user: string, channel: string): void => {
@@ -56,8 +56,98 @@ test('no turn grows with the number of channels or users', async (t) => {
   t.is((await ask((all) => all.users({ limit: 5_000 }))).users.length, 1_000);
   t.like(await ask((all) => all.why('user0', 'hall')), { reason: 'nothing-published', missing: [] });
   t.log(cost.longestTurn, cost.total);
-  t.true(cost.total > 100 * COST_PER_TURN);
+  t.true(cost.total > 50 * COST_PER_TURN);
   t.true(cost.longestTurn < COST_PER_TURN + 3 * COST_PER_SHARE);
+});
+
+type Cluster = ReturnType<typeof threeNodes>;
+
+/** Gives each of `count` users a connection, and a channel with a message. */
+function fill({ cluster, nodes, read }: Cluster, count: number): void {
+  for (let i = 0; i < count; i++) {
+    cluster.publish(nodes[i % 3]!, `room:${i}`, 1);
+    read(nodes[i % 3]!, `user${i}`, `room:${i}`);
+    if (i % 100 === 0) cluster.run(50);
+  }
+  cluster.run(1_000);
+}
+
+async function page({ ask }: Cluster, list: 'channels' | 'users', after = '', limit = 100) {
+  if (list === 'users') {
+    const { users, next } = await ask((all) => all.users({ after, limit }));
+    return { names: users.map(({ user }) => user), next };
+  }
+  const { channels, next } = await ask((all) => all.channels({ after, limit }));
+  return { names: channels.map(({ channel }) => channel), next };
+}
+
+async function allPages(from: Cluster, list: 'channels' | 'users') {
+  const all: string[] = [];
+  for (let after: string | null = ''; after !== null;) {
+    const { names, next } = await page(from, list, after);
+    all.push(...names);
+    after = next;
+  }
+  return all;
+}
+
+const namesOf = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${i}`).sort();
+
+test('the work of reading all pages grows no faster than the number of channels or users', async (t) => {
+  const costs = { channels: [] as number[], users: [] as number[] };
+  for (const count of [600, 6_000]) {
+    const three = threeNodes();
+    fill(three, count);
+    for (const list of ['channels', 'users'] as const) {
+      three.cost.total = 0;
+      t.deepEqual(await allPages(three, list), namesOf(list === 'users' ? 'user' : 'room:', count));
+      costs[list].push(three.cost.total / count);
+    }
+  }
+  for (const [small, large] of Object.values(costs)) t.true(large! < 1.3 * small!, `${small}, then ${large}`);
+});
+
+test('a list has a channel that was created just after another list had sorted the names', async (t) => {
+  const three = threeNodes();
+  fill(three, 6_000);
+  await page(three, 'channels', 'room:1');
+  three.cluster.publish(three.nodes[0], 'zoo', 1);
+  three.cluster.run(10);
+  t.is((await allPages(three, 'channels')).at(-1), 'zoo');
+});
+
+test('a later page that is read again and again shows a new channel in the end', async (t) => {
+  const three = threeNodes();
+  fill(three, 600);
+  t.deepEqual((await page(three, 'channels', 'x')).names, []);
+  three.cluster.publish(three.nodes[0], 'zoo', 1);
+  three.cluster.run(30_000);
+  t.deepEqual((await page(three, 'channels', 'x')).names, ['zoo']);
+});
+
+test('the pages have each channel once, although slots move between two of them', async (t) => {
+  const three = threeNodes();
+  const { cluster, nodes } = three;
+  fill(three, 6_000);
+  const { names, next } = await page(three, 'channels', 'room:0', 1_000);
+  const { table } = nodes[0].core.placement;
+  cluster.kill(nodes[2]);
+  cluster.runUntil(() => [nodes[0], nodes[1]].every(({ core }) => core.placement.table !== table), 10_000);
+  const later = await page(three, 'channels', next!, 1_000);
+  t.deepEqual([...names, ...later.names], namesOf('room:', 6_000).slice(1, 2_001));
+});
+
+test('users who leave between two pages are not listed, and do not end the list', async (t) => {
+  const three = threeNodes();
+  fill(three, 3_000);
+  const names = namesOf('user', 3_000);
+  const { next } = await page(three, 'users', names[99]);
+  for (const { core } of three.nodes)
+    for (const session of core.sessions.ofUsers(new Set(names.slice(200, 250)))) session.close(1_000, 'bye');
+  const later = await page(three, 'users', next!);
+  t.deepEqual(later.names.slice(0, 50), names.slice(250, 300));
+  t.is(later.next, later.names.at(-1)!);
 });
 
 test('the rate is the mean of the last ten seconds, for stored and for ephemeral messages', async (t) => {

@@ -145,11 +145,17 @@ export class Sessions implements SessionHost {
     return [...this.admitted].concat([...this.#waiting]);
   }
 
-  /** All sessions of a user, found through the readers of the user's own channel. */
   ofUser(user: string): Session[] {
-    const sessions = [...this.#waiting].filter((session) => session.user === user);
-    for (const reader of this.parts.feeds.readersOf(`@${user}`)) {
-      if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
+    return this.ofUsers(new Set([user]));
+  }
+
+  /** All sessions of these users, found through the readers of each user's own channel. */
+  ofUsers(users: ReadonlySet<string>): Session[] {
+    const sessions = [...this.#waiting].filter((session) => users.has(session.user));
+    for (const user of users) {
+      for (const reader of this.parts.feeds.readersOf(`@${user}`)) {
+        if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
+      }
     }
     return sessions;
   }

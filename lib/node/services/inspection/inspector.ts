@@ -85,7 +85,8 @@ export class Inspector {
     const { rows, next } = pageOf(await this.#ask('userFigures', names), 'user', question, limit);
     const problems = ranks.flatMap((rank) => rank.problems);
     const anonymous = sum(ranks, 'anonymous');
-    return { users: rows, anonymous, problems: newest(problems, PROBLEMS_MAX), next, ...this.#missingNodes };
+    const users = rows.filter(({ connections }) => connections > 0);
+    return { users, anonymous, problems: newest(problems, PROBLEMS_MAX), next, ...this.#missingNodes };
   }
 
   async user(user: string): Promise<UserInfo> {

@@ -6,15 +6,18 @@
 import { SessionReader } from '../../../core/clients/session/session.js';
 import type { Core } from '../../../core/core.js';
 import { isOfSource } from '../../../core/delivery/grants.js';
+import type { Channel } from '../../../core/log/storage/channel.js';
 import { COST } from '../../../core/runtime/slices.js';
 import type { ChannelFigures, ChannelInfo } from '../../../wire/client/inspection.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
-import { Ranking, type RankQuestion, type Scan } from './ranking.js';
+import type { AddName, Listings } from './listings.js';
+import { isMatch, Ranking, type RankQuestion, type Scan } from './ranking.js';
 
 export const READERS_NAMED_MAX = 100;
 /** A slice reads the clock after each step, which takes as long as looking at a channel. So a step looks at this many. */
 const CHANNELS_PER_STEP = 16;
 
+type Figure = 'name' | Exclude<keyof ChannelFigures, 'channel'>;
 type Stored = Omit<ChannelFigures, 'channel' | 'readers'>;
 const NOTHING_STORED: Stored = { rate: 0, messages: 0, bytes: 0, keys: 0 };
 
@@ -28,27 +31,30 @@ export class LocalChannels {
   }
 
   /** `first` lists the top channels, and `total` counts the matching channels that this node owns. */
-  *rank(question: RankQuestion) {
-    const { match, sort } = question;
+  rank(question: RankQuestion, listings: Listings<{ total: number }>) {
+    return listings.top(question, (add) => this.#list(question, add));
+  }
+
+  *#list({ match, sort }: RankQuestion, add: AddName): Scan<{ total: number }> {
     const { feeds } = this.#core;
-    const ranking = new Ranking(question);
     // an empty channel of a user (`@…`) is only listed if the pattern asks for such channels
-    const isListed = (name: string, stored: Stored): boolean =>
-      stored.bytes + stored.rate > 0 || (feeds.hasReaders(name) && (match[0] === '@' || name[0] !== '@'));
+    const isListedForReaders = (name: string): boolean =>
+      (match[0] === '@' || name[0] !== '@') && feeds.hasReaders(name);
     let total = 0;
-    yield* this.#visitOwned((name, stored) => {
-      if (!isListed(name, stored) || !ranking.matches(name)) return;
+    yield* this.#visitOwned((name, channel) => {
+      if (!isMatch(match, name)) return;
+      if (this.#isEmpty(name, channel) && !isListedForReaders(name)) return;
       total++;
-      ranking.add(name, sort === 'readers' ? this.#readersOf(name).length : (stored[sort as keyof Stored] ?? 0));
+      add(name, this.#figure(sort as Figure, name, channel));
     });
     // readers are the only figure that this node has of other nodes' channels
     for (const name of sort === 'readers' ? feeds.channels() : []) {
-      const isCandidate = !this.#owns(name) && isListed(name, NOTHING_STORED) && ranking.matches(name);
+      const isCandidate = !this.#owns(name) && isListedForReaders(name) && isMatch(match, name);
       const readers = isCandidate ? this.#readersOf(name).length : 0;
-      if (readers > 0) ranking.add(name, readers);
+      if (readers > 0) add(name, readers);
       yield COST.check + readers * COST.glance;
     }
-    return { first: ranking.top(), total };
+    return { total };
   }
 
   *figures(names: readonly string[]): Scan<ChannelFigures[]> {
@@ -77,29 +83,43 @@ export class LocalChannels {
 
   /** If `name` may be a typo: the busiest channel that could have been meant. */
   *similarTo(name: string) {
-    const ranking = new Ranking({ match: '*', sort: 'rate', after: '', count: 1 });
+    const ranking = new Ranking(1);
     const typed = name.toLowerCase();
-    yield* this.#visitOwned((other, { rate, messages }) => {
-      if (rate + messages > 0 && other !== name && isTypo(typed, other.toLowerCase())) ranking.add(other, rate);
+    yield* this.#visitOwned((other, channel) => {
+      if (other === name || !isTypo(typed, other.toLowerCase())) return;
+      const rate = this.#figure('rate', other, channel);
+      if (rate + this.#figure('messages', other, channel) > 0) ranking.add(other, rate);
     });
     return ranking.top();
   }
 
   /** Visits each channel that this node owns, and that is stored, has readers on any node, or has had ephemeral messages. */
-  *#visitOwned(visit: (name: string, stored: Stored) => void): Scan<void> {
+  *#visitOwned(visit: (name: string, channel?: Channel) => void): Scan<void> {
     const { feeds, channels } = this.#core;
     const { store } = channels;
     let seen = 0;
-    for (const channel of store.channels) {
-      const { name } = channel;
-      if (channels.owns(channel.slot.number) && !isOfSource(name)) visit(name, this.#stored(name, channel));
-      if (++seen % CHANNELS_PER_STEP === 0) yield CHANNELS_PER_STEP * COST.check;
-    }
+    const isStepOver = (): boolean => ++seen % CHANNELS_PER_STEP === 0;
+    // These come first, because the look-up unpacks a packed channel, which the loop over the slots then finds. Other
+    // packed channels are empty, and so are not listed.
+    const unstored = new Set<string>();
     for (const names of [feeds.channels(), this.#ephemeralWithoutReaders()]) {
       for (const name of names) {
-        if (this.#owns(name) && store.channel(name) === undefined && !isOfSource(name)) visit(name, this.#stored(name));
-        if (++seen % CHANNELS_PER_STEP === 0) yield CHANNELS_PER_STEP * COST.check;
+        if (this.#owns(name) && store.channel(name) === undefined && !isOfSource(name)) unstored.add(name);
+        if (isStepOver()) yield CHANNELS_PER_STEP * COST.check;
       }
+    }
+    for (const slot of store.slots) {
+      if (isStepOver()) yield CHANNELS_PER_STEP * COST.check;
+      if (!channels.owns(slot.number)) continue;
+      // a copy, so that a channel which is evicted and created again meanwhile is not visited twice
+      for (const channel of [...slot.activeChannels]) {
+        if (!isOfSource(channel.name) && !unstored.has(channel.name)) visit(channel.name, channel);
+        if (isStepOver()) yield CHANNELS_PER_STEP * COST.check;
+      }
+    }
+    for (const name of unstored) {
+      visit(name, store.channel(name));
+      if (isStepOver()) yield CHANNELS_PER_STEP * COST.check;
     }
   }
 
@@ -112,15 +132,38 @@ export class LocalChannels {
     return this.#core.channels.owns(this.#core.placement.slotOf(name));
   }
 
-  #stored(name: string, channel = this.#core.channels.store.channel(name)): Stored {
-    const keys = this.#core.channels.store.keys.of(name);
-    const rate = (channel?.rateAt(this.#time) ?? 0) + this.#core.feeds.ephemeralRates.rateOf(name, this.#time);
-    return {
-      rate: Math.round(rate * 100) / 100,
-      messages: channel?.messages ?? 0,
-      bytes: (channel?.bytes ?? 0) + (keys?.bytes ?? 0),
-      keys: keys?.count ?? 0,
-    };
+  #stored(name: string): Stored {
+    const channel = this.#core.channels.store.channel(name);
+    const of = (figure: Figure): number => this.#figure(figure, name, channel);
+    return { rate: of('rate'), messages: of('messages'), bytes: of('bytes'), keys: of('keys') };
+  }
+
+  #isEmpty(name: string, channel: Channel | undefined): boolean {
+    // most channels have entries, which spares the look-up of their keys
+    return !channel?.bytes && this.#figure('bytes', name, channel) + this.#figure('rate', name, channel) === 0;
+  }
+
+  /** A pass over all channels computes only the figure that it sorts by. */
+  #figure(figure: Figure, name: string, channel: Channel | undefined): number {
+    const { channels, feeds } = this.#core;
+    switch (figure) {
+      case 'name':
+        return 0;
+      case 'readers':
+        return feeds.hasReaders(name) ? this.#readersOf(name).length : 0;
+      case 'rate': {
+        const rate = (channel?.rateAt(this.#time) ?? 0) + feeds.ephemeralRates.rateOf(name, this.#time);
+        return Math.round(rate * 100) / 100;
+      }
+      case 'messages':
+        return channel?.messages ?? 0;
+      case 'bytes':
+        return (channel?.bytes ?? 0) + (channels.store.keys.of(name)?.bytes ?? 0);
+      case 'keys':
+        return channels.store.keys.of(name)?.count ?? 0;
+      default:
+        return figure satisfies never;
+    }
   }
 
   #readersOf(name: string): SessionReader[] {

@@ -6,7 +6,8 @@ import { Selection } from '../../../core/features/patterns/selection.js';
 import { COST } from '../../../core/runtime/slices.js';
 import type { ConnectionInfo, UserFigures, UserIncident } from '../../../wire/client/inspection.js';
 import { isProblem, type LoggedEvent, type UserLog } from '../../access/logs/user-log.js';
-import { Ranking, type RankQuestion, type Scan } from './ranking.js';
+import type { AddName, Listings } from './listings.js';
+import { isMatch, type RankQuestion, type Scan } from './ranking.js';
 
 export const PROBLEMS_MAX = 20;
 /** A node describes at most this many connections of a user, with at most this many channels in total. */
@@ -36,27 +37,33 @@ export class LocalUsers {
     this.#log = log;
   }
 
-  *rank(question: RankQuestion) {
-    const ranking = new Ranking(question);
-    // anonymous clients are counted as the user '', which `Ranking` never lists
-    const users = yield* this.#figuresByUser((user) => user === '' || ranking.matches(user));
-    for (const figures of users.values()) {
-      ranking.add(figures.user, question.sort === 'name' ? 0 : figures[question.sort as 'connections' | 'backlog']);
-      yield COST.check;
-    }
+  *rank(question: RankQuestion, listings: Listings<{ anonymous: number }>) {
+    const top = yield* listings.top(question, (add) => this.#list(question, add));
     let problems: LoggedEvent[] = [];
     for (const events of this.#log.events()) {
-      problems.push(...events.filter((event) => isProblem(event) && ranking.matches(event.user)));
+      problems.push(...events.filter((event) => isProblem(event) && isMatch(question.match, event.user)));
       if (problems.length > 2 * PROBLEMS_MAX) problems = newest(problems, PROBLEMS_MAX);
       yield COST.item;
     }
-    const anonymous = users.get('')?.connections ?? 0;
-    return { first: ranking.top(), anonymous, problems: this.#withNode(newest(problems, PROBLEMS_MAX)) };
+    return { ...top, problems: this.#withNode(newest(problems, PROBLEMS_MAX)) };
   }
 
+  *#list({ match, sort }: RankQuestion, add: AddName): Scan<{ anonymous: number }> {
+    // anonymous clients are counted as the user ''
+    const isWanted = (user: string): boolean => user === '' || isMatch(match, user);
+    const polled = Iterator.from(this.#log.polls()).map(({ user }) => user);
+    const users = yield* this.#figuresByUser(this.#core.sessions.all(), polled, isWanted);
+    for (const figures of users.values()) {
+      if (figures.user !== '') add(figures.user, sort === 'name' ? 0 : figures[sort as 'connections' | 'backlog']);
+      yield COST.check;
+    }
+    return { anonymous: users.get('')?.connections ?? 0 };
+  }
+
+  /** A user who has left still gets a row, because the rows show whether a list has another page. */
   *figures(names: readonly string[]): Scan<UserFigures[]> {
-    const wanted = new Set(names);
-    return [...(yield* this.#figuresByUser((user) => wanted.has(user))).values()];
+    const users = yield* this.#figuresByUser(this.#core.sessions.ofUsers(new Set(names)), names, () => true);
+    return names.map((user) => users.get(user) ?? { user, connections: 0, backlog: 0 });
   }
 
   /** Also reports each connection's relation to `channel`, which is '' if the question is only about the user. */
@@ -112,21 +119,26 @@ export class LocalUsers {
     return this.#core.permissions.maySubscribe(client, channel) ? null : whyRefused(client, 'subscribe', channel);
   }
 
-  *#figuresByUser(isWanted: (user: string) => boolean): Scan<Map<string, UserFigures>> {
+  /** `mayPoll` has the users who may be between two polls, and so have no session. */
+  *#figuresByUser(
+    sessions: readonly Session[],
+    mayPoll: Iterable<string>,
+    isWanted: (user: string) => boolean,
+  ): Scan<Map<string, UserFigures>> {
     const users = new Map<string, UserFigures>();
     const polling = new Set<string>();
     const add = (user: string, bytes: number): void => {
       const { connections = 0, backlog = 0 } = users.get(user) ?? {};
       users.set(user, { user, connections: connections + 1, backlog: backlog + bytes });
     };
-    for (const session of this.#core.sessions.all()) {
+    for (const session of sessions) {
       if (isClient(session) && isWanted(session.user)) {
         add(session.user, backlogOf(session));
         if (session.sink.transport === undefined) polling.add(session.user);
       }
       yield COST.check;
     }
-    for (const { user } of this.#log.polls()) {
+    for (const user of mayPoll) {
       if (isWanted(user) && !polling.has(user) && this.#log.pollOf(user) !== undefined) add(user, 0);
       yield COST.check;
     }

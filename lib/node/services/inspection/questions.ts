@@ -5,6 +5,7 @@
 
 import type { Core } from '../../../core/core.js';
 import type { UserLog } from '../../access/logs/user-log.js';
+import { Listings } from './listings.js';
 import { LocalChannels } from './local-channels.js';
 import { LocalUsers } from './local-users.js';
 import type { RankQuestion, Scan } from './ranking.js';
@@ -13,12 +14,23 @@ import type { Trend } from './trend.js';
 const channels = ({ core }: QuestionContext): LocalChannels => new LocalChannels(core);
 const users = ({ core, userLog }: QuestionContext): LocalUsers => new LocalUsers(core, userLog);
 
+const listingsByCore = new WeakMap<
+  Core,
+  { channels: Listings<{ total: number }>; users: Listings<{ anonymous: number }> }
+>();
+
+function listings({ core }: QuestionContext) {
+  if (!listingsByCore.has(core)) listingsByCore.set(core, { channels: new Listings(core), users: new Listings(core) });
+  return listingsByCore.get(core)!;
+}
+
 const ANSWERS = {
-  rankChannels: (from: QuestionContext, question: RankQuestion) => channels(from).rank(question),
+  rankChannels: (from: QuestionContext, question: RankQuestion) =>
+    channels(from).rank(question, listings(from).channels),
   channelFigures: (from: QuestionContext, names: readonly string[]) => channels(from).figures(names),
   channel: (from: QuestionContext, name: string) => channels(from).describe(name),
   similarChannel: (from: QuestionContext, name: string) => channels(from).similarTo(name),
-  rankUsers: (from: QuestionContext, question: RankQuestion) => users(from).rank(question),
+  rankUsers: (from: QuestionContext, question: RankQuestion) => users(from).rank(question, listings(from).users),
   userFigures: (from: QuestionContext, names: readonly string[]) => users(from).figures(names),
   user: (from: QuestionContext, about: { user: string; channel: string }) =>
     users(from).describe(about.user, about.channel),

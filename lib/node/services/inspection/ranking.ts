@@ -19,30 +19,30 @@ export function byRank(a: Ranked, b: Ranked): number {
   return b[1] - a[1] || (a[0] < b[0] ? -1 : 1);
 }
 
+export function isMatch(match: string, name: string): boolean {
+  return match === '*' || matches(match, name);
+}
+
 export class Ranking {
-  readonly #question: RankQuestion;
+  readonly #count: number;
   #kept: Ranked[] = [];
   /** What ranks below this cannot be among the top. */
   #cutoff: Ranked | undefined;
 
-  constructor(question: RankQuestion) {
-    this.#question = question;
-  }
-
-  matches(name: string): boolean {
-    return this.#question.match === '*' || matches(this.#question.match, name);
+  constructor(count: number) {
+    this.#count = count;
   }
 
   add(name: string, value: number): void {
     const ranked: Ranked = [name, value];
-    if (name <= this.#question.after || (this.#cutoff !== undefined && byRank(ranked, this.#cutoff) > 0)) return;
+    if (this.#cutoff !== undefined && byRank(ranked, this.#cutoff) > 0) return;
     this.#kept.push(ranked);
-    if (this.#kept.length >= 2 * this.#question.count) this.#cutoff = this.top().at(-1);
+    if (this.#kept.length >= 2 * this.#count) this.#cutoff = this.top().at(-1);
   }
 
   /** Also discards the rest. */
   top(): readonly Ranked[] {
-    this.#kept = this.#kept.sort(byRank).slice(0, this.#question.count);
+    this.#kept = this.#kept.sort(byRank).slice(0, this.#count);
     return this.#kept;
   }
 }
