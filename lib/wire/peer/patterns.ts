@@ -122,10 +122,13 @@ const MESSAGES = {
   /** The stream has a new item. */
   'pattern-wake': [163, { stream: uint }],
   'pattern-close': [164, { stream: uint }],
-  /** Asks for the channels that have keys, beginning at a slot. */
-  'pattern-list': [167, { ...tableRequest, choice, fromSlot: uint }],
-  /** The answer to `pattern-list`: all such channels that the sender owns, up to but excluding the slot `toSlot`. */
-  'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
+  /** Asks for the channels that have keys, beginning at a slot, and for about `bytes` of their states. 1.0.0 knows no `bytes`. */
+  'pattern-list': [167, { ...tableRequest, choice, fromSlot: uint, bytes: optional(uint) }],
+  /**
+   * The answer to `pattern-list`: all such channels that the sender owns, up to but excluding the slot `toSlot`. Each is
+   * either in `values`, with its whole state, or in `names`, and must then be read by itself.
+   */
+  'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint, values: optional(items) }],
   /** Named stamps that record late and lost entries (core/features/patterns/notes.ts). `isStarting`: see rollbacks.ts there. */
   'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax), isStarting: flag }],
   /** Wraps another of these messages, so that a third node can forward it when the direct link is broken. */

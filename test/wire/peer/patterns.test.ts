@@ -12,10 +12,15 @@ import { idOfNumber } from '../../sim/membership/member-program.js';
 
 const [from, to] = [idOfNumber(0), idOfNumber(1)];
 const PULL = { type: 'pattern-pull', req: 1, iteration: 'i', stream: 2, opening: null, closeAt: 3, limit: 4 } as const;
+const choice = { names: ['a*'], isLiteral: false };
+const LIST = { type: 'pattern-list', req: 1, iteration: 'i', choice, fromSlot: 2 } as const;
 
 test('each message has its layout', (t) => {
   const layouts: [PatternMessage, unknown[]][] = [
     [{ ...PULL, progress: { name: 'n', round: 5, mergedUpTo: 6 } }, [161, 1, 'i', 2, null, 3, 4, ['n', 5, 6]]],
+    [LIST, [167, 1, 'i', [['a*'], false], 2]],
+    [{ ...LIST, bytes: 3 }, [167, 1, 'i', [['a*'], false], 2, 3]],
+    [{ type: 'pattern-names', req: 1, names: ['a'], toSlot: 2 }, [168, 1, ['a'], 2]],
     [{ type: 'pattern-notes', notes: [['missed', 7]] }, [169, [['missed', 7]]]],
     [{ type: 'pattern-notes', notes: [], isStarting: true }, [169, [], true]],
     [{ type: 'pattern-relay', from, to, message: [163, 2] }, [179, from, to, [163, 2]]],

@@ -8,7 +8,7 @@ import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { Note } from '../../../wire/peer/push.js';
 import type { LinkEvent } from '../../runtime/peer-requests.js';
-import { answerList } from './answers.js';
+import { type AnswerParts, answerList } from './answers.js';
 import { StampCloser } from './closer.js';
 import type { NoteParts } from './parts.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
@@ -18,6 +18,7 @@ import { PatternScans } from './scans.js';
 
 type PatternParts = NoteParts &
   ReadParts &
+  AnswerParts &
   QuestionParts & {
     /** Requests about groups belong to the same family of messages. */
     readonly groups: {

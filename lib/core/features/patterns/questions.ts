@@ -3,16 +3,17 @@
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Entry } from '../../../wire/entry/entry.js';
-import { copyOf, shownFieldsOf } from '../../../wire/entry/entry.js';
-import { lengthOf } from '../../../wire/entry/entry-head.js';
-import type { ChannelChoice } from '../../../wire/peer/patterns.js';
+import { shownFieldsOf } from '../../../wire/entry/entry.js';
+import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { HistoryResult } from '../../delivery/history/history-answer.js';
 import type { HistoryQueries } from '../../delivery/history/history-queries.js';
 import type { ResultCallback } from '../../runtime/result.js';
-import { COST } from '../../runtime/slices.js';
-import { gather, mapResult, type PatternRequests, type RequestParts } from './requests.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import { entryOf } from './items.js';
+import { gather, type PatternRequests, type RequestParts } from './requests.js';
 
-/** The states of this many channels are read at a time. */
+/** Of the channels whose owner has not sent their state, this many are read at a time. */
 const CHANNELS_AT_ONCE = 16;
 /** `<slot>`, or `<slot> <position in the channel's state> <channel>`. */
 const CURSOR = /^(\d{1,6})(?: (state(?:-[\x21-\x7e]{19})?) (.+))?$/s;
@@ -28,11 +29,23 @@ export interface QuestionParts extends RequestParts {
   readonly queries: HistoryQueries;
 }
 
-interface UnfinishedPage {
+type List = PatternMessageOf<'pattern-names'>;
+
+/** A channel of which the page needs the keys. */
+interface Unread {
+  readonly channel: string;
+  readonly slot: number;
+  /** The position from which it is read; `state` is the beginning. */
+  readonly after: string;
+  /** Its values from there on, once they have arrived. */
+  readonly values?: readonly PatternItem[] | undefined;
+}
+
+interface Page {
   readonly entries: Entry[];
   bytes: number;
-  /** The channels that are left, each with the position from which it is read; `state` is the beginning. */
-  readonly left: (readonly [channel: string, after: string])[];
+  /** By slot and name, with the next one last. They are all in slots before `toSlot`. */
+  readonly left: Unread[];
   readonly toSlot: number;
 }
 
@@ -45,68 +58,84 @@ export class PatternQuestions {
     this.#requests = requests;
   }
 
-  /** The next channels that have keys, by slot and name. They are all in the slots from `fromSlot` and before `toSlot`. */
-  list(choice: ChannelChoice, fromSlot: number, answer: ResultCallback<{ names: string[]; toSlot: number }>): void {
-    const slotOf = (name: string): number => this.#parts.placement.slotOf(name);
+  /** A page of the keys of all chosen channels. `cursor` is '' for the first. @throws HalodError `bad-position` */
+  state(choice: ChannelChoice, cursor: string, answer: ResultCallback<PatternStatePage>): void {
+    const [, slot, after = 'state', channel = ''] = CURSOR.exec(cursor || '0') ?? [];
+    if (slot === undefined)
+      throw new HalodError('bad-position', 'this is not a cursor from a page of the state of a pattern');
+    const first = { channel, slot: Number(slot), after };
+    // the owners have about the same share of any range of slots, so their answers together fill about one page
+    const bytes = (): number => Math.ceil(LIMITS.statePageBytes / this.#requests.owners().length);
     this.#requests.askOwners(
-      (iteration) => ({ type: 'pattern-list', iteration, choice, fromSlot }) as const,
-      mapResult(answer, (lists) => {
-        const toSlot = Math.max(fromSlot + 1, Math.min(...lists.map((list) => list.toSlot)));
-        const names = lists.flatMap((list) => list.names).filter((name) => slotOf(name) < toSlot);
-        return { names: names.sort((a, b) => slotOf(a) - slotOf(b) || (a < b ? -1 : 1)), toSlot };
-      }),
+      (iteration) => ({ type: 'pattern-list', iteration, choice, fromSlot: first.slot, bytes: bytes() }) as const,
+      (lists) => {
+        if (lists.ok) this.#parts.slices.start(this.#begin(first, lists.value, answer));
+        else answer(lists);
+      },
     );
   }
 
-  /** A page of the keys of all chosen channels. `cursor` is '' for the first. @throws HalodError `bad-position` */
-  state(choice: ChannelChoice, cursor: string, answer: ResultCallback<PatternStatePage>): void {
-    const [, slot, afterInFirst = 'state', firstChannel = ''] = CURSOR.exec(cursor || '0') ?? [];
-    if (slot === undefined)
-      throw new HalodError('bad-position', 'this is not a cursor from a page of the state of a pattern');
-    this.list(choice, Number(slot), (result) => {
-      if (!result.ok) return answer(result);
-      const { names, toSlot } = result.value;
-      const isLeft = (name: string): boolean =>
-        name >= firstChannel || this.#parts.placement.slotOf(name) > Number(slot);
-      const left = names.filter(isLeft).map((name) => [name, name === firstChannel ? afterInFirst : 'state'] as const);
-      this.#collect({ entries: [], bytes: 0, left, toSlot }, answer);
-    });
+  *#begin(first: Unread, lists: readonly List[], answer: ResultCallback<PatternStatePage>): Work {
+    const toSlot = Math.max(first.slot + 1, Math.min(...lists.map((list) => list.toSlot)));
+    const left: Unread[] = [];
+    for (const { names, values = [] } of lists) {
+      const states = Map.groupBy(values, ({ channel }) => channel);
+      for (const channel of [...names, ...states.keys()]) {
+        const slot = this.#parts.placement.slotOf(channel);
+        const unread = { channel, slot, after: 'state', values: states.get(channel) };
+        // the cursor may be within a channel
+        const isBegun = channel === first.channel && first.after !== 'state';
+        if (slot < toSlot && inOrder(first, unread) <= 0)
+          left.push(isBegun ? { channel, slot, after: first.after } : unread);
+      }
+      yield (names.length + values.length) * COST.check;
+    }
+    yield* this.#fill({ entries: [], bytes: 0, left: left.sort((a, b) => inOrder(b, a)), toSlot }, answer);
   }
 
-  #collect(page: UnfinishedPage, answer: ResultCallback<PatternStatePage>): void {
-    const { queries, slices, placement, options } = this.#parts;
+  /** Adds the states that the owners have sent. At a channel without one, it reads several such channels first. */
+  *#fill(page: Page, answer: ResultCallback<PatternStatePage>): Generator<number, void> {
     const { entries, left, toSlot } = page;
-    if (left.length === 0 || page.bytes >= LIMITS.statePageBytes) {
-      const [channel, after] = left[0] ?? [];
-      const nextSlotCursor = toSlot < options.table.slots ? String(toSlot) : undefined;
-      const next = channel === undefined ? nextSlotCursor : `${placement.slotOf(channel)} ${after} ${channel}`;
-      return answer({ ok: true, value: { entries, next } });
+    while (left.length > 0 && page.bytes < LIMITS.statePageBytes) {
+      const { values } = left.at(-1)!;
+      if (values === undefined) return yield this.#read(page, answer) * COST.send;
+      left.pop();
+      for (const item of values) {
+        entries.push(entryOf(item)!);
+        page.bytes += item.length;
+      }
+      yield values.length * COST.item;
     }
-    const batch = left.slice(0, CHANNELS_AT_ONCE);
+    const unread = left.at(-1);
+    const nextSlotCursor = toSlot < this.#parts.options.table.slots ? String(toSlot) : undefined;
+    const next = unread === undefined ? nextSlotCursor : `${unread.slot} ${unread.after} ${unread.channel}`;
+    answer({ ok: true, value: { entries, next } });
+  }
+
+  /** Reads the next channels that have no `values`, and goes on filling the page. Returns how many it reads. */
+  #read(page: Page, answer: ResultCallback<PatternStatePage>): number {
+    const { queries, slices } = this.#parts;
+    // the rest of a channel is read alone, or each of its pages would add the states of further channels to the memory
+    const count = page.left.at(-1)!.after === 'state' ? CHANNELS_AT_ONCE : 1;
+    const batch = page.left.filter(({ values }) => values === undefined).slice(-count);
     const callbackFor = gather<HistoryResult>(batch.length, (states) => {
       if (!states.ok) return answer(states);
-      addStates(page, states.value);
-      slices.add(this.#collectNext(page, answer));
+      for (const [i, state] of states.value.entries()) onRead(page, batch[i]!, state);
+      slices.add(this.#fill(page, answer));
     });
-    for (const [i, [channel, after]] of batch.entries())
+    for (const [i, { channel, after }] of batch.entries())
       queries.history(channel, after, LIMITS.statePageKeys, callbackFor(i), slices.now);
-  }
-
-  *#collectNext(page: UnfinishedPage, answer: ResultCallback<PatternStatePage>): Generator<number, void> {
-    this.#collect(page, answer);
-    yield CHANNELS_AT_ONCE * COST.send;
+    return batch.length;
   }
 }
 
-/** Adds `states`, which belong to the first channels of `page.left`, until the page is full or a channel has further keys. */
-function addStates(page: UnfinishedPage, states: readonly HistoryResult[]): void {
-  for (const { entries, hasMore } of states) {
-    if (page.bytes >= LIMITS.statePageBytes) return;
-    for (const entry of entries) {
-      page.entries.push(copyOf(entry));
-      page.bytes += lengthOf(entry);
-    }
-    const [channel] = page.left.shift()!;
-    if (hasMore) return void page.left.unshift([channel, `state-${shownFieldsOf(entries.at(-1)!)!.version}`]);
-  }
+function inOrder(a: Unread, b: Unread): number {
+  return a.slot - b.slot || (a.channel < b.channel ? -1 : Number(a.channel > b.channel));
+}
+
+/** Gives the channel its values. If it has further keys, the rest of it follows as if it were the next channel. */
+function onRead({ left }: Page, unread: Unread, { entries, hasMore }: HistoryResult): void {
+  const values = entries.map((entry) => entryItem(0, unread.slot, unread.channel, entry));
+  const rest = hasMore ? [{ ...unread, after: `state-${shownFieldsOf(entries.at(-1)!)!.version}` }] : [];
+  left.splice(left.lastIndexOf(unread), 1, ...rest, { ...unread, values });
 }

@@ -1,9 +1,13 @@
 /** A reader of a pattern has only a position, and gets each message of each matching channel once. */
+import { mock } from 'node:test';
 import test from 'ava';
+import { LIMITS } from '../../../../lib/base/limits.js';
 import { entryOf } from '../../../../lib/core/features/patterns/items.js';
+import { Patterns } from '../../../../lib/core/features/patterns/patterns.js';
 import type { PatternStatePage } from '../../../../lib/core/features/patterns/questions.js';
 import type { PatternPage } from '../../../../lib/core/features/patterns/reads.js';
 import type { ResultCallback } from '../../../../lib/core/runtime/result.js';
+import { decodeFrame } from '../../../../lib/wire/peer/peer-frame.js';
 import { formatPlace } from '../../../../lib/wire/position/pattern-position.js';
 import { matching, PatternCluster, shown } from './cluster.js';
 
@@ -155,21 +159,77 @@ test('a thousand readers that resume together share one stream', (t) => {
   t.is(cluster.live[2]!.core.patternStreams, 1);
 });
 
+function statePages(cluster: PatternCluster): PatternStatePage[] {
+  const pages: PatternStatePage[] = [];
+  for (let cursor: string | undefined = ''; cursor !== undefined; cursor = pages.at(-1)!.next) {
+    const from: string = cursor;
+    pages.push(cluster.call((core, answer, now) => core.readPatternState(matching('order:*'), from, answer, now)));
+  }
+  return pages;
+}
+
+const keysOf = (pages: readonly PatternStatePage[]): string[] =>
+  pages.flatMap(({ entries }) => entries.map(({ channel, key }) => `${channel} ${key}`));
+
+const [READ, PATTERN_LIST] = [51, 167];
+
+/** Counts the messages of each number that the nodes send each other from now on, and notes the largest frame. */
+function watchFrames(cluster: PatternCluster) {
+  const sent = { counts: new Map<unknown, number>(), bytesMax: 0 };
+  cluster.onOutput = (_, frame) => {
+    if (frame === null) return;
+    sent.bytesMax = Math.max(sent.bytesMax, frame.length);
+    for (const [type] of decodeFrame(frame).messages) sent.counts.set(type, 1 + (sent.counts.get(type) ?? 0));
+  };
+  return sent;
+}
+
 test('the state of a pattern has the value of each key of each matching channel', (t) => {
   const cluster = new PatternCluster(3);
   for (const n of numbers(400)) cluster.set('status', n, { channel: `order:${n}` });
   for (const n of numbers(30)) cluster.set(`large${n}`, '.'.repeat(50_000), { channel: 'order:5' });
+  for (const n of numbers(1_200)) cluster.set(`small${n}`, n, { channel: 'order:6' });
   cluster.set('status', 'other', { channel: 'room' });
-  const names: string[] = [];
-  for (let cursor: string | undefined = ''; cursor !== undefined;) {
-    const from: string = cursor;
-    const page = cluster.call<PatternStatePage>((core, answer, now) =>
-      core.readPatternState(matching('order:*'), from, answer, now),
-    );
-    names.push(...page.entries.map(({ channel, key }) => `${channel} ${key}`));
-    cursor = page.next;
-  }
-  t.deepEqual([names.length, new Set(names).size], [430, 430]);
+  const keys = keysOf(statePages(cluster));
+  t.deepEqual([keys.length, new Set(keys).size], [1_630, 1_630]);
+});
+
+test('the state of a pattern takes a few requests to each owner, and none for each channel', (t) => {
+  const cluster = new PatternCluster(3);
+  for (const n of numbers(2_000)) cluster.set('status', n, { channel: `order:${n}` });
+  cluster.run(100);
+  const { counts } = watchFrames(cluster);
+  t.is(new Set(keysOf(statePages(cluster))).size, 2_000);
+  t.is(counts.get(READ), undefined);
+  t.true(counts.get(PATTERN_LIST)! <= 2 * 4, `${counts.get(PATTERN_LIST)}`);
+});
+
+test("an owner's answer about the state of a pattern is bounded in bytes", (t) => {
+  const cluster = new PatternCluster(3);
+  for (const n of numbers(200)) cluster.set('status', '.'.repeat(30_000), { channel: `order:${n}` });
+  cluster.run(100);
+  const sent = watchFrames(cluster);
+  t.is(new Set(keysOf(statePages(cluster))).size, 200);
+  t.true(sent.bytesMax < 2 * LIMITS.statePageBytes, `${sent.bytesMax}`);
+});
+
+test('the state of a pattern is complete if an owner sends only names, as one of 1.0.0 does', (t) => {
+  const cluster = new PatternCluster(3);
+  for (const n of numbers(600)) cluster.set('status', n, { channel: `order:${n}` });
+  cluster.run(100);
+  const { onMessage } = Patterns.prototype;
+  let asked = 0;
+  const { mock: older } = mock.method(
+    Patterns.prototype,
+    'onMessage',
+    function (this: Patterns, ...[from, m]: Parameters<typeof onMessage>) {
+      const isForOlder = m.type === 'pattern-list' && asked++ % 2 === 0;
+      onMessage.call(this, from, isForOlder ? { ...m, bytes: undefined } : m);
+    },
+  );
+  const keys = keysOf(statePages(cluster));
+  older.restore();
+  t.deepEqual([keys.length, new Set(keys).size], [600, 600]);
 });
 
 test('a position of a channel, or one from the future, is refused', (t) => {
