@@ -5,6 +5,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
+import { mock } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
@@ -81,22 +82,68 @@ test.serial('a backup restores the messages of a lost cluster, with their ids, t
 });
 
 test.serial('a backup has each message and value once, although three nodes hold it', async (t) => {
+  const nodes = await clusterWithValues(t);
+  const file = join(await makeDirectory(t), 'backup');
+  t.like(await run(['backup', file, '--node', nodes[1]!.url]), { code: 0, stderr: '' });
+  t.deepEqual(countIn(await readFile(file, 'utf8')), new Set([1]));
+  const restored = await restoredNode(t, file);
+  for (const name of CHANNELS)
+    t.deepEqual((await call(restored, `/v1/state/${name}`)).body.state, { topic: `value of ${name}.` });
+});
+
+/** Three nodes that each hold all channels. Each channel has a message, and a value that has left its history. */
+async function clusterWithValues(t: ExecutionContext): Promise<Node[]> {
   const nodes = await startCluster(t, 3, { history: 1 });
   for (const channel of CHANNELS) {
     await nodes[0]!.publish(channel, `value of ${channel}.`, { key: 'topic' });
     await nodes[0]!.publish(channel, `message of ${channel}.`);
   }
-  await until(() => nodes.every(({ core }) => core.channels.stats().underReplicated === 0), 'the third copies');
+  const hasAll = ({ core }: Node): boolean =>
+    CHANNELS.every((channel) => core.channels.store.keys.of(channel)?.kept.size === 1);
+  await until(() => nodes.every(hasAll), 'the third copies');
+  return nodes;
+}
+
+async function backupText(t: ExecutionContext, node: Node): Promise<string> {
   const file = join(await makeDirectory(t), 'backup');
-  t.like(await run(['backup', file, '--node', nodes[1]!.url]), { code: 0, stderr: '' });
-  const text = await readFile(file, 'utf8');
-  const counts = CHANNELS.flatMap((name) =>
-    ['value', 'message'].map((what) => text.split(`${what} of ${name}.`).length - 1),
+  t.like(await run(['backup', file, '--node', node.url]), { code: 0, stderr: '' });
+  return readFile(file, 'utf8');
+}
+
+const countIn = (text: string): Set<number> =>
+  new Set(CHANNELS.flatMap((name) => ['value', 'message'].map((what) => text.split(`${what} of ${name}.`).length - 1)));
+
+test.serial('the nodes send each message and value once for a backup', async (t) => {
+  const nodes = await clusterWithValues(t);
+  let sent = '';
+  for (const { core } of nodes) {
+    const backup = core.channels.backup.bind(core.channels);
+    mock.method(core.channels, 'backup', function* (...slots: Parameters<typeof backup>) {
+      for (const record of backup(...slots)) {
+        sent += Buffer.from(record).toString();
+        yield record;
+      }
+    });
+  }
+  await backupText(t, nodes[1]!);
+  t.deepEqual(countIn(sent), new Set([1]));
+});
+
+test.serial('a backup takes from the copies the entries and the values that an owner lacks', async (t) => {
+  const nodes = await clusterWithValues(t);
+  const ownerOf = (channel: string) => nodes.find(({ core }) => core.homeOf(channel).self)!.core;
+  const [first, second] = [ownerOf('room:1'), ownerOf('room:2')];
+  const backup = first.channels.backup.bind(first.channels);
+  mock.method(first.channels, 'backup', (includes = (_: number) => true) =>
+    backup((slot) => slot !== first.placement.slotOf('room:1') && includes(slot)),
   );
-  t.deepEqual(new Set(counts), new Set([1]));
-  const restored = await restoredNode(t, file);
-  for (const name of CHANNELS)
-    t.deepEqual((await call(restored, `/v1/state/${name}`)).body.state, { topic: `value of ${name}.` });
+  second.channels.store.keys.forgetSlot(second.placement.slotOf('room:2'));
+  t.deepEqual(countIn(await backupText(t, nodes[1]!)), new Set([1]));
+});
+
+test('a node refuses a malformed set of slots for a backup', async (t) => {
+  const { status } = await call(await startNode(t), '/v1/backup', { headers: { 'halod-backup-slots': 'all' } });
+  t.is(status, 400);
 });
 
 test('restore refuses a file that is not a backup, and the directory of a running node', async (t) => {

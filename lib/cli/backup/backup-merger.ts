@@ -6,6 +6,7 @@ import { Pieces } from '../../core/runtime/memory/pieces.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { lengthAt, PART, partAt, sAt } from '../../wire/entry/entry-head.js';
 import { EntryReader } from '../../wire/entry/entry-reader.js';
+import type { LogId, Slot } from '../../wire/ids.js';
 import { readRun } from '../../wire/peer/push.js';
 
 export class BackupMerger {
@@ -13,6 +14,11 @@ export class BackupMerger {
   readonly #lastEntries = new Map<string, number>();
   readonly #keptValues = new Set<string>();
   readonly #entry = new EntryReader();
+
+  /** The number of the log's last entry that the backup has or knows to be removed; 0 if there is none. */
+  lastEntryOf(slot: Slot, log: LogId): number {
+    return this.#lastEntries.get(`${slot} ${log}`) ?? 0;
+  }
 
   /** Returns the parts of the record that the backup does not have yet, which may be none. */
   newPartsOf(record: Uint8Array): Uint8Array {
@@ -45,9 +51,8 @@ export class BackupMerger {
   /** Adds the new entries of the run (consecutive entries of one log) at `start`. Returns the offset after the run. */
   #addRun(bytes: Buffer, start: number, pieces: Pieces): number {
     const run = readRun(bytes, start, lengthAt(bytes, start));
-    const name = `${run.slot} ${run.log}`;
-    const knownUpTo = this.#lastEntries.get(name) ?? 0;
-    this.#lastEntries.set(name, Math.max(knownUpTo, run.upto));
+    const knownUpTo = this.lastEntryOf(run.slot, run.log);
+    this.#lastEntries.set(`${run.slot} ${run.log}`, Math.max(knownUpTo, run.upto));
     let [from, count] = [start + lengthAt(bytes, start), run.count];
     // skip the entries whose number in the log (`sAt`) the backup already has
     for (; count > 0 && sAt(bytes, from) <= knownUpTo; count--) from += lengthAt(bytes, from);

@@ -6,6 +6,7 @@
 import type { ClusterInfo, NodeInfo } from '../../core/cluster/cluster-info.js';
 import { isLive } from '../../core/cluster/membership/types.js';
 import type { BackupSource, LackingNode } from '../../node/disk/backup-file.js';
+import { encodeSlots, SLOTS_HEADER } from '../../node/disk/backup-slots.js';
 import { CommandError } from '../failure.js';
 import { getCluster, type NodeTarget, nodeUrl } from '../request.js';
 import { getClusterOf, type MemberTarget, openBackupOf } from './member-requests.js';
@@ -67,7 +68,7 @@ async function reach(
     const target = { ...base, id, node };
     try {
       const view = await getClusterOf(target);
-      const { backup, source } = await openBackupOf(target);
+      const { backup, source } = await openBackupOf(target, { [SLOTS_HEADER]: encodeSlots([]) });
       backup.close();
       return { id, target, view, source };
     } catch (error) {

@@ -11,6 +11,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfSlots } from '../../core/log/journal/journal-layout.js';
 import { joinRevocations } from '../../node/access/auth/revocation-file.js';
 import { type EndMark, endMarkOf, type LackingNode } from '../../node/disk/backup-file.js';
+import { encodeSlots, SLOTS_HEADER } from '../../node/disk/backup-slots.js';
 import { replaceFile, syncDirectory } from '../../node/disk/directory.js';
 import { headerOf } from '../../node/disk/header.js';
 import { frameOf } from '../../node/disk/records.js';
@@ -21,6 +22,7 @@ import type { CommonOptions } from '../request.js';
 import { undoOnFailure } from '../undo.js';
 import { BackupMerger } from './backup-merger.js';
 import { hasChanged, type ReachedNode, type Survey, survey, whyUnreadable } from './backup-survey.js';
+import { readInventories, slotsBeyondOwners } from './inventories.js';
 import { followLinks } from './link-target.js';
 import { openBackupOf } from './member-requests.js';
 
@@ -28,6 +30,8 @@ import { openBackupOf } from './member-requests.js';
 const SETTLE_MS = 10_000;
 const SURVEY_INTERVAL_MS = 1_000;
 const STDOUT = 1;
+/** Records are collected up to this size, because a write costs far more than its bytes. */
+const WRITE_BYTES = 1024 * 1024;
 
 type BackupOptions = CommonOptions & { readonly partial?: true };
 type Write = (bytes: Uint8Array) => Promise<void>;
@@ -35,18 +39,27 @@ type Write = (bytes: Uint8Array) => Promise<void>;
 interface NodeRead {
   readonly node: ReachedNode;
   /** Selects the slots to read. Without it, all slots are read. */
-  readonly includes?: (slot: Slot) => boolean;
+  readonly slots?: ReadonlySet<Slot> | undefined;
 }
 
 export async function runBackup(file: string, options: BackupOptions): Promise<void> {
   const found = await surveyWhenSettled(options);
   let bytes = 0;
-  const fill = (write: Write): Promise<EndMark> =>
-    writeBackup(found, options, (record) => {
-      const frame = frameOf(record);
-      bytes += frame.length;
-      return write(frame);
+  const fill = async (write: Write): Promise<EndMark> => {
+    const frames: Buffer[] = [];
+    let written = 0;
+    const flush = (): Promise<void> => {
+      written = bytes;
+      return write(Buffer.concat(frames.splice(0)));
+    };
+    const end = await writeBackup(found, options, async (record) => {
+      frames.push(frameOf(record));
+      bytes += frames.at(-1)!.length;
+      if (bytes - written >= WRITE_BYTES) await flush();
     });
+    await flush();
+    return end;
+  };
   const end = await (file === '-' ? intoStdout(fill) : intoFile(file, fill));
   const { lacks, isWhole } = end;
   // `options` has one item for each node that was read
@@ -100,13 +113,15 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
   const endMarks = new Map<string, EndMark>();
   const unread = new Map<string, LackingNode>();
   const merger = new BackupMerger();
-  for (const { node, includes } of readsOf(found)) {
+  for await (const { node, slots } of readsOf(found, merger, () => unread.size > 0)) {
     const writeNew = async (record: Uint8Array): Promise<void> => {
-      const newParts = merger.newPartsOf(includes === undefined ? record : partsOfSlots(record, includes));
+      const newParts = merger.newPartsOf(
+        slots === undefined ? record : partsOfSlots(record, (slot) => slots.has(slot)),
+      );
       if (newParts.length > 0) await write(newParts);
     };
     try {
-      endMarks.set(node.id, await copyNode(node, writeNew));
+      endMarks.set(node.id, await copyNode({ node, slots }, writeNew));
     } catch (error) {
       unread.set(node.id, { id: node.id, url: node.target.node, reason: whyUnreadable(error) });
       if (!partial) break;
@@ -131,16 +146,30 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
  * The reads of a backup, in order:
  * 1. Each owner's own slots. A copy may lack old entries that the owner has, and later reads add only newer entries.
  * 2. Nodes that are handing over slots. If their receivers were read first, entries could move between them unseen.
- * 3. All slots of all nodes.
+ * 3. All nodes.
+ *
+ * Steps 2 and 3 read only the slots of which a node had more than the owner has sent, and usually there are none. If
+ * that is not known, they read all slots.
  */
-function readsOf({ cluster: { nodes, owners }, reached }: Survey): NodeRead[] {
-  const ofOwners = reached.map((node) => ({ node, includes: (slot: Slot) => nodes[owners[slot]!]?.id === node.id }));
-  const whole = [...reached.filter(({ source }) => source.isHandingOver), ...reached].map((node) => ({ node }));
-  return reached.length === 1 ? whole : [...ofOwners, ...whole];
+async function* readsOf(
+  { cluster: { nodes, owners }, reached }: Survey,
+  merger: BackupMerger,
+  hasReadFailed: () => boolean,
+): AsyncIterable<NodeRead> {
+  let slots: Set<Slot> | undefined;
+  if (reached.length > 1) {
+    const inventories = await readInventories(reached);
+    const ownerOf = (slot: Slot): string | undefined => nodes[owners[slot]!]?.id;
+    for (const node of reached)
+      yield { node, slots: new Set(owners.keys().filter((slot) => ownerOf(slot) === node.id)) };
+    if (inventories !== null && !hasReadFailed()) slots = slotsBeyondOwners(inventories, ownerOf, merger);
+  }
+  if (slots?.size === 0) return;
+  for (const node of [...reached.filter(({ source }) => source.isHandingOver), ...reached]) yield { node, slots };
 }
 
-async function copyNode(node: ReachedNode, write: Write): Promise<EndMark> {
-  const { backup } = await openBackupOf(node.target);
+async function copyNode({ node, slots }: NodeRead, write: Write): Promise<EndMark> {
+  const { backup } = await openBackupOf(node.target, slots === undefined ? {} : { [SLOTS_HEADER]: encodeSlots(slots) });
   try {
     return await backup.copy(write);
   } finally {

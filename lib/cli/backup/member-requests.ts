@@ -6,7 +6,7 @@ import type { ClusterInfo } from '../../core/cluster/cluster-info.js';
 import type { BackupSource } from '../../node/disk/backup-file.js';
 import { CommandError } from '../failure.js';
 import { getCluster, type NodeTarget } from '../request.js';
-import { NodeBackup } from './node-backup.js';
+import { type BackupHeaders, NodeBackup } from './node-backup.js';
 
 /** If connections are spread at random, this many tries miss a worker with a probability below e^-20. */
 const TRIES_PER_WORKER = 20;
@@ -25,9 +25,12 @@ export function getClusterOf(member: MemberTarget): Promise<ClusterInfo> {
 }
 
 /** The caller must close the backup. */
-export function openBackupOf(member: MemberTarget): Promise<{ backup: NodeBackup; source: BackupSource }> {
+export function openBackupOf(
+  member: MemberTarget,
+  headers: BackupHeaders,
+): Promise<{ backup: NodeBackup; source: BackupSource }> {
   return untilReached(member, async (target) => {
-    const backup = new NodeBackup(target);
+    const backup = new NodeBackup(target, headers);
     let isReached = false;
     try {
       const source = await backup.open();

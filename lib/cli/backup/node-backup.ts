@@ -9,13 +9,18 @@ import { type NodeTarget, openStream, REQUEST_TIMEOUT_MS } from '../request.js';
 /** A process makes one backup. The id lets a node write one entry to its audit log for all the requests. */
 const HEADERS = { 'halod-backup-id': randomUUID() };
 
+/** They select what the node sends (node/disk/backup-slots.ts). */
+export type BackupHeaders = Readonly<Record<string, string>>;
+
 export class NodeBackup {
   readonly #target: NodeTarget;
+  readonly #headers: BackupHeaders;
   readonly #abort = new AbortController();
   readonly #records = recordsIn(this.#chunks());
 
-  constructor(target: NodeTarget) {
+  constructor(target: NodeTarget, headers: BackupHeaders) {
     this.#target = target;
+    this.#headers = headers;
   }
 
   /** Sends the request. Returns what the node says about itself. */
@@ -43,7 +48,7 @@ export class NodeBackup {
   async *#chunks(): AsyncGenerator<Uint8Array> {
     yield* await openStream(this.#target, '/v1/backup', {
       method: 'GET',
-      headers: HEADERS,
+      headers: { ...HEADERS, ...this.#headers },
       signal: this.#abort.signal,
     });
   }

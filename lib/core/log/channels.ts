@@ -515,8 +515,8 @@ export class Channels {
   }
 
   /** Journal records for `restore`, which may be read over several turns. Handed-over slots are left out, because their deletions no longer come here. */
-  backup(): Iterable<Uint8Array> {
-    return copyStore(this.store, (slot) => !this.copies.hasHandedOver(slot));
+  backup(includes = (_: Slot): boolean => true): Iterable<Uint8Array> {
+    return copyStore(this.store, (slot) => includes(slot.number) && !this.copies.hasHandedOver(slot));
   }
 
   /** Publishes that this node has committed as an owner. */

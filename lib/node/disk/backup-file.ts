@@ -26,6 +26,8 @@ export interface BackupSource {
   readonly whenShort: StorageOptions['whenShort'];
   /** Former members that failed together, in numbers large enough to have held every copy of a message. */
   readonly lost: readonly LackingNode[];
+  /** The records that follow are an inventory (backup-slots.ts), and no history. */
+  readonly isInventory?: true;
 }
 
 export interface EndMark {

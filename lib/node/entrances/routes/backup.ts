@@ -1,12 +1,14 @@
 /** `GET /v1/backup`: all history and revocations that the node holds, as a file for `halod restore`. */
 import { once } from 'node:events';
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HalodError } from '../../../base/errors.js';
 import type { NodeOptions } from '../../../config/options.js';
 import { storageOptionsOf } from '../../../config/storage-options.js';
 import { hasSuccessor } from '../../../core/cluster/membership/successor.js';
 import type { Core } from '../../../core/core.js';
 import { COPY_STEP_COST } from '../../../core/log/replication/slot-copy.js';
 import { endMarkOf, type LackingNode, sourceHeaderOf } from '../../disk/backup-file.js';
+import { decodeSlots, INVENTORY_HEADER, inventoryOf, SLOTS_HEADER } from '../../disk/backup-slots.js';
 import { frameOf } from '../../disk/records.js';
 import type { MemberSettings } from '../../peers/settings/member-settings.js';
 import { nextSlice } from '../../process/scheduler.js';
@@ -20,14 +22,22 @@ export interface BackupContext {
   readonly settings: Pick<MemberSettings, 'retentionOptions'>;
 }
 
-export async function sendBackup(response: ServerResponse, { core, options, settings }: BackupContext): Promise<void> {
+export async function sendBackup(
+  { headers }: IncomingMessage,
+  response: ServerResponse,
+  { core, options, settings }: BackupContext,
+): Promise<void> {
+  const isInventory = headers[INVENTORY_HEADER] !== undefined;
+  const slots = headers[SLOTS_HEADER]?.toString();
+  const includes = slots === undefined ? undefined : decodeSlots(slots);
+  if (includes === null) throw new HalodError('bad-request', `${SLOTS_HEADER} is not a valid set of slots`);
   const { id } = core.channels.copies.self;
   const lost = lostNodes(core, options.copies);
   const source = { id, isHandingOver: isHandingOver(core), whenShort: options.whenShort, lost };
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' });
-  response.write(frameOf(sourceHeaderOf(options, source)));
+  response.write(frameOf(sourceHeaderOf(options, isInventory ? { ...source, isInventory } : source)));
   const closed = once(response, 'close');
-  for (const record of core.channels.backup()) {
+  for (const record of isInventory ? inventoryOf(core.channels) : core.channels.backup(includes)) {
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);
     // waiting for `drain` would not free the event loop, because for a fast client it comes within the same turn
     await nextSlice(core.slices, COPY_STEP_COST);

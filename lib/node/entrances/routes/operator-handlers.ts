@@ -35,7 +35,7 @@ export function inspecting(ask: InspectionCall): Handler<OperatorContext> {
 
 export async function backup({ request, response }: Call, context: OperatorContext): Promise<void> {
   context.adminLog.onBackup(request.socket, request.headers['halod-backup-id']?.toString(), performance.now());
-  await sendBackup(response, context);
+  await sendBackup(request, response, context);
 }
 
 export function drain({ request, response }: Call, context: OperatorContext): void {
