@@ -119,7 +119,14 @@ test('the cursor of the state does not name a channel that the app refuses', asy
     authorize: (_, __, name) => name === '*',
   });
   for (let n = 0; n < 24; n++) await node.publish(`secret:${n}`, 'x'.repeat(60_000), { key: 'k' });
-  t.deepEqual((await call(node, '/v1/history?match=*&after=state')).body, { messages: [], position: '', gap: false });
+  // a page ends within this channel
+  for (let n = 0; n < 12; n++) await node.publish('secret:large', 'x'.repeat(60_000), { key: `k${n}` });
+  for (let after = 'state'; after !== '';) {
+    const { body } = await call(node, `/v1/history?match=*&after=${after}`);
+    t.deepEqual(body.messages, []);
+    t.regex(body.position, /^(state-\d+)?$/);
+    after = body.position;
+  }
 });
 
 test('`allowAll` spares the app the questions about channels', async (t) => {
