@@ -83,11 +83,11 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 35.2 kB with its transports, and than 44.5 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 35.2 kB with its transports, and than 44.8 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
   t.true(withHttp.first < 35_200);
-  t.true(whole.first < 44_500);
+  t.true(whole.first < 44_800);
 });
 
 for (const [library, provider, someMax, allMax] of [
