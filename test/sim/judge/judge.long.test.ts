@@ -1,5 +1,6 @@
 import { setImmediate as letAvaReport } from 'node:timers/promises';
 import test from 'ava';
+import { MISSED_CLEARING } from './missed-clearing.js';
 import { MISSED_DELETION } from './missed-deletion.js';
 import { MISSED_EDIT } from './missed-edit.js';
 import { runJudge } from './run.js';
@@ -52,6 +53,10 @@ for (const [profile, seeds] of Object.entries(KEPT_SEEDS)) {
 
 test.serial('a node that has missed an edit does not serve the old text', (t) => {
   for (const scenario of MISSED_EDIT) t.deepEqual(runJudge(scenario).violations, []);
+});
+
+test.serial('a job is not lost whose id was freed on the other side of a partition', (t) => {
+  t.deepEqual(runJudge(MISSED_CLEARING).violations, []);
 });
 
 test.serial('a deleted job does not return with a node that was down until its channel was forgotten', (t) => {

@@ -289,7 +289,9 @@ export class Owner {
     if (isMatchedById && this.#mayHaveBeenCleared(channel, known, firstTriedAt)) {
       // if all holders have failed, this node's copy is outdated, and readers may already have seen the clear
       const isFormerHolder = this.#ports.health.hasLostHolders(channel.slot.number);
-      return mayStoreAgain && !isFormerHolder ? 'store' : MAY_BE_CLEARED;
+      // a group would mark the hidden entry as done, which no clearing can undo
+      const isJob = this.#store.holds.groupsOf(channel.name).backlogs.length > 0;
+      return mayStoreAgain && !isFormerHolder && !isJob ? 'store' : MAY_BE_CLEARED;
     }
     // forgotten nodes have most likely ended, so they are no reason for a refusal
     const isInDoubt = isMatchedById && mayStoreAgain && this.#ports.health.mayHaveForgottenSide(firstTriedAt);
