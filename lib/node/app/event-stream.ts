@@ -18,7 +18,7 @@ import {
 } from '../entrances/connections/frames.js';
 import { SSE_START } from '../entrances/http/event-source.js';
 import { AppSession, type AppSessionContext } from './app-session.js';
-import { BudgetedQueue, type ReaderBudget } from './reader-budget.js';
+import { BudgetedQueue, type ReaderBudget, Weight } from './reader-budget.js';
 
 interface EventStreamContext extends AppSessionContext {
   readonly readerBudget: ReaderBudget;
@@ -26,6 +26,8 @@ interface EventStreamContext extends AppSessionContext {
 
 interface Block {
   readonly frame: ClientFrame;
+  /** Set once the block waits in a queue. */
+  weight?: Weight;
 }
 
 /** All streams of a channel share the block of an entry. */
@@ -55,7 +57,7 @@ export class EventStream {
   #isReaderWaiting = false;
   #budget: ReaderBudget | undefined;
   readonly #queue = new BudgetedQueue({
-    queued: () => this.#unread.values().map(({ block }) => block),
+    queued: () => this.#unread.values().map(({ block }) => block.weight),
     shed: (count) => this.#pause(count),
   });
   #heartbeat: NodeJS.Timeout | undefined;
@@ -174,10 +176,11 @@ export class EventStream {
       this.#budget?.onActive(this.#queue);
       return this.#controller.enqueue(bufferOf(block.frame));
     }
+    block.weight ??= new Weight(block.frame.length);
     this.#unread.push({ block, after: this.#after });
     this.#unreadBytes += block.frame.length;
     if (this.#unreadBytes > LIMITS.clientQueueBytesMax) this.#pause(Number.POSITIVE_INFINITY);
-    this.#budget?.add(this.#queue, block, block.frame.length);
+    this.#budget?.add(this.#queue, block.weight);
     this.#budget?.enforce(this.#queue);
   }
 

@@ -13,7 +13,7 @@ import type { WireMessage } from '../../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../process/core-queries.js';
 import { type PatternContext, PendingReads, readPageOrState, UNSERVED } from '../services/patterns/pages.js';
-import { BudgetedQueue, type ReaderBudget } from './reader-budget.js';
+import { BudgetedQueue, type ReaderBudget, Weight } from './reader-budget.js';
 import { emitIsolated } from './subscription.js';
 
 /** The pause between the pages of a busy pattern. */
@@ -55,8 +55,10 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
   closed = false;
   readonly #reader: PatternReader;
   readonly #pendingReads = new PendingReads();
+  /** By message. The app gets these objects, so they cannot hold their weights themselves. */
+  readonly #weights = new WeakMap<object, Weight>();
   readonly #queue = new BudgetedQueue({
-    queued: () => this.#reader.unread,
+    queued: () => this.#reader.unread.values().map((item) => this.#weights.get(item)),
     shed: (count) => this.#reader.pauseAfter(count),
   });
   #budget: ReaderBudget | undefined;
@@ -114,7 +116,9 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
     if (this.#reader.unread.length === 0) budget.onActive(this.#queue);
     const messages = page.messages.map(({ entry, position }) => {
       const message = { ...wireMessageOf(entry), position };
-      budget.add(this.#queue, message, bytesOf(entry));
+      const weight = new Weight(bytesOf(entry));
+      this.#weights.set(message, weight);
+      budget.add(this.#queue, weight);
       return message;
     });
     return { ...page, messages };

@@ -21,7 +21,7 @@ const EXHAUSTED_READER_BYTES = 32 * 1024;
 const RECOUNT_MS = 1_000;
 
 export interface QueueOwner {
-  /** For each unread item, oldest first, the object that was passed to `add`, or anything else if there is none. */
+  /** For each unread item, oldest first, its `Weight`, or anything else if it has none. */
   queued(): Iterable<unknown>;
   /** Stops reading until the queue is empty, and removes all but the first `count` items if they can be read again. */
   shed(count: number): void;
@@ -41,16 +41,20 @@ export class BudgetedQueue {
   }
 }
 
-interface Weight {
-  readonly bytes: number;
-  /** The number of the last count that includes it. Readers of one channel share their messages, which count once. */
-  countedIn: number;
+/** The memory of one message. Readers of one channel share their messages, which count once. */
+export class Weight {
+  readonly dataBytes: number;
+  /** The number of the last count that includes it. */
+  countedIn = -1;
+
+  constructor(dataBytes: number) {
+    this.dataBytes = dataBytes;
+  }
 }
 
 export class ReaderBudget {
   readonly #bytesMax: number;
   readonly #queues = new Set<WeakRef<BudgetedQueue>>();
-  readonly #weights = new WeakMap<object, Weight>();
   /** The result of the last count, and all that was added since. */
   #bytes = 0;
   #countAboveBytes: number;
@@ -70,11 +74,10 @@ export class ReaderBudget {
   }
 
   /** Counts an item that is in the queue, or is about to be. Call `enforce` once it is. */
-  add(queue: BudgetedQueue, item: object, dataBytes: number): void {
-    if (!this.#weights.has(item)) this.#weights.set(item, { bytes: OVERHEAD_BYTES.message + dataBytes, countedIn: -1 });
+  add(queue: BudgetedQueue, weight: Weight): void {
     this.#queues.add(queue.ref);
-    this.#bytes += this.#countOnce(item);
-    if (this.#exhaustedAt !== undefined) queue.addedBytes += OVERHEAD_BYTES.message + dataBytes;
+    this.#bytes += this.#countOnce(weight);
+    if (this.#exhaustedAt !== undefined) queue.addedBytes += OVERHEAD_BYTES.message + weight.dataBytes;
   }
 
   /** May call `shed` on any queue, including this one. */
@@ -111,10 +114,9 @@ export class ReaderBudget {
     if (count > 0) this.#queues.add(ref);
   }
 
-  #countOnce(item: unknown): number {
-    const weight = this.#weights.get(item as object);
-    if (weight === undefined || weight.countedIn === this.#counts) return OVERHEAD_BYTES.place;
+  #countOnce(weight: unknown): number {
+    if (!(weight instanceof Weight) || weight.countedIn === this.#counts) return OVERHEAD_BYTES.place;
     weight.countedIn = this.#counts;
-    return OVERHEAD_BYTES.place + weight.bytes;
+    return OVERHEAD_BYTES.place + OVERHEAD_BYTES.message + weight.dataBytes;
   }
 }

@@ -260,8 +260,8 @@ export class AppSubscription<T = unknown, Value = unknown>
     const message = unparsedMessageOf(entry);
     const { data } = message;
     this.#after = message.position;
-    this.#dispatcher.push({ message, before, dataBytes: data.bytes });
-    this.#budget?.add(this.#queue, data, data.bytes);
+    this.#dispatcher.push({ message, before, dataBytes: data.dataBytes });
+    this.#budget?.add(this.#queue, data);
     this.#budget?.enforce(this.#queue);
   }
 

@@ -5,16 +5,16 @@
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import type { Entry } from '../../wire/entry/entry.js';
 import type { WireMessage } from '../../wire/messages.js';
+import { Weight } from './reader-budget.js';
 
-export class UnparsedData {
+export class UnparsedData extends Weight {
   readonly stored: Entry['data'];
-  /** The memory that it takes. V8 stores a text with two bytes for each character, unless all fit into one. */
-  readonly bytes: number;
 
   constructor(stored: Entry['data']) {
+    // V8 stores a text with two bytes for each character, unless all fit into one
+    super(Buffer.byteLength(stored) === stored.length ? stored.length : 2 * stored.length);
     // a copy, because a slice would keep a whole request in memory
     this.stored = typeof stored === 'string' ? Buffer.from(stored).toString() : Uint8Array.prototype.slice.call(stored);
-    this.bytes = Buffer.byteLength(stored) === stored.length ? stored.length : 2 * stored.length;
   }
 }
 
