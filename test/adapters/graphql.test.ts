@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import test from 'ava';
 import { buildSchema, type ExecutionResult, parse, subscribe } from 'graphql';
 import { type ChannelPubSub, channelOf, createPubSub, type TriggerOptions } from '../../lib/adapters/graphql/index.js';
+import type { Node } from '../../lib/index.js';
 import { startCluster, startNode, until, within } from '../node/running.js';
 import { startWithLateNode } from './late-node.js';
 
@@ -103,4 +104,42 @@ test('a subscription at a node that still joins gets what is published meanwhile
   await subscribed;
   await until(() => got.length >= numbers.length, 'the payloads');
   t.deepEqual(got, numbers);
+});
+
+const sessionsOf = (node: Node): number => node.core.cluster().nodes[0]!.connections;
+const DONE = { done: true, value: undefined };
+
+test('an iterator gives the payloads of several triggers, each in order, to calls that overlap', async (t) => {
+  const pubsub = createPubSub(await startNode(t));
+  const payloads = ['a1', 'a2', 'a3', 'b1', 'b2', 'b3'];
+  for (const payload of payloads) await pubsub.publish(payload[0]!, payload);
+  const iterator = pubsub.asyncIterableIterator<string>(['a', 'b'], { after: 'start' });
+  const first = await within(iterator.next(), 'the first payload');
+  const others = await within(Promise.all(payloads.slice(1).map(() => iterator.next())), 'the other payloads');
+  const byTrigger = [first, ...others].map(({ value }) => value as string).sort((a, b) => a[0]!.localeCompare(b[0]!));
+  t.deepEqual(byTrigger, payloads);
+});
+
+test('an iterator that is ended at any stage answers its open calls, and leaves no subscription', async (t) => {
+  const node = await startNode(t);
+  const pubsub = createPubSub(node);
+  for (const n of [1, 2, 3]) await pubsub.publish('full', n);
+  const open = (trigger: string) => pubsub.asyncIterableIterator([trigger, 'other'], { after: 'start' });
+  const [unread, subscribing, waiting, behind] = [open('full'), open('full'), open('empty'), open('full')];
+  const openCalls = [waiting.next()];
+  t.is((await within(behind.next(), 'the first payload')).value, 1);
+  openCalls.push(subscribing.next());
+  await Promise.all([unread, subscribing, waiting].map((iterator) => iterator.return()));
+  await t.throwsAsync(behind.throw(new Error('stop')), { message: 'stop' });
+  openCalls.push(...[unread, subscribing, waiting, behind].map((iterator) => iterator.next()));
+  for (const call of openCalls) t.deepEqual(await within(call, 'the end'), DONE);
+  t.is(sessionsOf(node), 0);
+});
+
+test('an iterator throws if it cannot subscribe, and is then done', async (t) => {
+  const node = await startNode(t);
+  const iterator = createPubSub(node).asyncIterableIterator(['a', 'b'], { after: 'not a position' });
+  await t.throwsAsync(within(iterator.next(), 'the error'), { message: /position/ });
+  t.deepEqual(await iterator.next(), DONE);
+  t.is(sessionsOf(node), 0);
 });

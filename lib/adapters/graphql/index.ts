@@ -9,6 +9,7 @@ import { checkVersions } from '../../libraries/versions.js';
 import { isJoining, positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
 import { warn } from '../warn.js';
+import { PayloadIterator } from './payload-iterator.js';
 
 checkVersions('graphql-subscriptions');
 
@@ -114,40 +115,23 @@ export class ChannelPubSub extends PubSubEngine {
     triggers: string | readonly string[],
     options: TriggerOptions = {},
   ): ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>> {
-    // the package's iterator has a queue without a limit, so it only gets as many payloads as it was asked for
-    let wanted = 0;
-    const sleepers: (() => void)[] = [];
-    const pump = async (trigger: string, subscription: TriggerSubscription, enqueue: (value: unknown) => void) => {
-      for await (const value of payloadsOf(trigger, subscription, options)) {
-        while (wanted === 0) await new Promise<void>((wake) => sleepers.push(wake));
-        wanted--;
-        // this only rejects if a subscription has failed to start, which `next` reports
-        await Promise.resolve(enqueue(value)).catch(() => undefined);
-      }
-    };
-    const engine = {
-      subscribe: (trigger: string, enqueue: (value: unknown) => void) =>
-        this.#open(trigger, options, (subscription) => void pump(trigger, subscription, enqueue)),
-      unsubscribe: (id: number) => this.unsubscribe(id),
-    };
-    const iterator = PubSubEngine.prototype.asyncIterableIterator.call(engine as unknown as PubSubEngine, triggers);
-    const next = iterator.next.bind(iterator);
-    iterator.next = async () => {
-      wanted++;
-      for (const wake of sleepers.splice(0)) wake();
-      const result = await next();
-      return result.value instanceof Error ? iterator.throw(result.value) : result;
-    };
-    return iterator as never;
+    // the package's iterator has a queue without a limit, and takes several times the CPU time
+    const subscribe = (iterator: PayloadIterator<T>) =>
+      [triggers].flat().map(async (trigger) => {
+        const id = await this.#open(trigger, options, (opened) => void pump(trigger, opened, options, iterator));
+        return () => this.unsubscribe(id);
+      });
+    return new PayloadIterator(subscribe) as never;
   }
 }
 
-/** Yields the payloads, and then the error if there is one. Payloads are JSON or bytes, and so never errors themselves. */
-async function* payloadsOf(
+/** Reads the next payload only when the iterator has passed on the previous one. */
+async function pump<T>(
   trigger: string,
   subscription: TriggerSubscription,
   start: TriggerOptions,
-): AsyncGenerator<unknown> {
+  iterator: PayloadIterator<T>,
+): Promise<void> {
   const ignoreGap = (): void => undefined;
   // a gap at the beginning directly follows this event, and a listener keeps it from failing the loop
   subscription.once('subscribed', ({ recovered }) => {
@@ -156,10 +140,12 @@ async function* payloadsOf(
   try {
     for await (const { data } of subscription) {
       subscription.off('gap', ignoreGap);
-      yield data;
+      while (iterator.isBusy) await iterator.changed();
+      iterator.give(data as T);
     }
   } catch (error) {
-    yield (error as HalodError).code === 'gap' ? missedError(trigger) : error;
+    while (iterator.isBusy) await iterator.changed();
+    iterator.fail((error as HalodError).code === 'gap' ? missedError(trigger) : error);
   }
 }
 
