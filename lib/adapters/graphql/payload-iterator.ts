@@ -32,8 +32,8 @@ export class PayloadIterator<T> implements AsyncIterableIterator<T> {
   }
 
   fail(error: unknown): void {
-    const request = this.#requests.shift();
-    void this.return().then(() => request?.reject(error));
+    this.#requests.shift()?.reject(error);
+    void this.return();
   }
 
   next(): Promise<IteratorResult<T>> {
