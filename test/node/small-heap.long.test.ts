@@ -141,3 +141,29 @@ test.serial('each of two workers counts half of the machine as its memory', asyn
     if (size !== undefined) return void t.is(size, '1024');
   }
 });
+
+for (const path of ['state/board', 'state?match=b*']) {
+  test.serial(`a crowd that asks for /v1/${path} and does not read stays within the budget`, async (t) => {
+    const { result } = await runApp(
+      256,
+      { clientMemory: 32 * 2 ** 20 },
+      `const { connect } = await import('node:net');
+       for (let i = 0; i < 100; i++) await node.publish('board', 'x'.repeat(60_000), { key: 'k' + i });
+       const used = () => (gc(), process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers);
+       const before = used();
+       let peak = 0;
+       const sampler = setInterval(() => (peak = Math.max(peak, used())), 100);
+       const sockets = Array.from({ length: 40 }, () => connect(new URL(node.url).port, '127.0.0.1'));
+       await Promise.all(sockets.map((socket) => new Promise((resolve) => {
+         socket.on('error', resolve).once('readable', resolve).write('GET /v1/${path} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\n\\r\\n');
+       })));
+       clearInterval(sampler);
+       const statuses = new Set(sockets.map((socket) => String(socket.read(12))));
+       for (const socket of sockets) socket.destroy();
+       return { addedMiB: (Math.max(peak, used()) - before) / 2 ** 20, statuses: [...statuses] };`,
+    );
+    t.log(`${Math.round(result.addedMiB)} MiB`);
+    t.true(result.statuses.includes('HTTP/1.1 200'), String(result.statuses));
+    t.true(result.addedMiB < 100);
+  });
+}

@@ -22,7 +22,7 @@ const RECEIPT_BYTES = ANSWER_WINDOW_BYTES / 4;
 const RECEIPT_RESEND_MS = 1_000;
 
 /** Each kind of answer has its own queue, so that a crowd that loads history does not hold up jobs, for example. */
-export type AnswerKind = 'reads' | 'feeds' | 'presence' | 'surveys' | 'patterns' | 'jobs';
+export type AnswerKind = 'reads' | 'feeds' | 'presence' | 'surveys' | 'patterns' | 'states' | 'jobs';
 
 /** What a request does if the window is full. `now`: it does not wait, because its answer is tiny. `ahead`: it waits before all `last`. */
 export type Priority = 'now' | 'ahead' | 'last';

@@ -240,6 +240,56 @@ test('on a slow link no query times out, and few are answered twice', (t) => {
   t.true(crowd.sentBytes < 1.25 * crowd.rooms.length * ROOM_BYTES, `${crowd.sentBytes} bytes`);
 });
 
+test('readers of the state of a pattern wait their turn, and do not hold up its messages', (t) => {
+  const crowd = new Crowd(2);
+  crowd.delayMs = 200;
+  const { core } = crowd.node;
+  const choice = { names: ['room:*'], isLiteral: false };
+  const beganAt = crowd.now;
+  const outcomes: boolean[] = [];
+  for (const i of range(100))
+    core.readPatternState({ ...choice, names: ['room:*', `other:${i}`] }, '', ({ ok }) => outcomes.push(ok), crowd.now);
+  let answeredBefore: number | undefined;
+  const onPage = ({ ok }: { ok: boolean }): void => {
+    if (ok) answeredBefore = outcomes.length;
+  };
+  core.readPattern({ choice, after: 'now', limit: 1, waitMs: 0 }, onPage, crowd.now);
+  crowd.runUntil(() => outcomes.length === 100, TIMEOUTS.queuedReadMs);
+  t.true(crowd.now - beganAt > 2 * TIMEOUTS.readMs);
+  t.false(outcomes.includes(false));
+  t.true(answeredBefore! < 50);
+});
+
+test('readers of the state of one pattern share their pages', (t) => {
+  const crowd = new Crowd(2);
+  const counts: number[] = [];
+  const choice = { names: ['room:*'], isLiteral: false };
+  for (const _ of range(200))
+    crowd.node.core.readPatternState(
+      choice,
+      '',
+      (page) => counts.push(page.ok ? page.value.entries.length : -1),
+      crowd.now,
+    );
+  crowd.runUntil(() => counts.length === 200, TIMEOUTS.readMs);
+  t.deepEqual(new Set(counts), new Set([2 * MESSAGES]));
+  t.true(crowd.sentBytes < 20 * 2 * ROOM_BYTES, `${crowd.sentBytes} bytes`);
+});
+
+test('waiting pages of a state fail together once an owner stops answering', (t) => {
+  const crowd = new Crowd(2);
+  let answered = 0;
+  for (const i of range(100))
+    crowd.node.core.readPatternState(
+      { names: ['room:*', `other:${i}`], isLiteral: false },
+      '',
+      () => answered++,
+      crowd.now,
+    );
+  crowd.stall([crowd.owner], 2 * TIMEOUTS.readMs);
+  t.is(answered, 100);
+});
+
 test('a queued query fails once the owner stops answering', (t) => {
   const crowd = new Crowd();
   const queries = crowd.rooms.map((room) => crowd.history(room));

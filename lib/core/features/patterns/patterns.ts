@@ -74,7 +74,7 @@ export class Patterns {
       case 'pattern-close':
         return this.scans.onClose(from, m.stream);
       case 'pattern-list': {
-        const reply = this.requests.replyTo(from, m.req);
+        const reply = this.requests.replyTo(from, m.req, 'states');
         return reply.start(answerList(this.#parts, m, reply));
       }
       case 'pattern-notes':

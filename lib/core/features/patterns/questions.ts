@@ -2,19 +2,22 @@
 
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { Entry } from '../../../wire/entry/entry.js';
 import { shownFieldsOf } from '../../../wire/entry/entry.js';
 import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { HistoryResult } from '../../delivery/history/history-answer.js';
 import type { HistoryQueries } from '../../delivery/history/history-queries.js';
-import type { ResultCallback } from '../../runtime/result.js';
+import type { FailedResult, ResultCallback } from '../../runtime/result.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entryOf } from './items.js';
-import { gather, type PatternRequests, type RequestParts } from './requests.js';
+import { gather, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
 
 /** Of the channels whose owner has not sent their state, this many are read at a time. */
 const CHANNELS_AT_ONCE = 16;
+/** Further pages wait, because each holds the answers of some owners while it waits for the others. */
+const PAGES_AT_ONCE = 8;
 /** `<slot>`, or `<slot> <position in the channel's state> <channel>`. */
 const CURSOR = /^(\d{1,6})(?: (state(?:-[\x21-\x7e]{19})?) (.+))?$/s;
 
@@ -49,9 +52,19 @@ interface Page {
   readonly toSlot: number;
 }
 
+/** A page that is not begun yet. Readers can share it, since it will be read after each of them has asked. */
+interface WaitingPage {
+  readonly choice: ChannelChoice;
+  readonly first: Unread;
+  readonly answers: ResultCallback<PatternStatePage>[];
+}
+
 export class PatternQuestions {
   readonly #parts: QuestionParts;
   readonly #requests: PatternRequests;
+  /** By choice and cursor, the oldest first. */
+  readonly #waiting = new Map<string, WaitingPage>();
+  #begunCount = 0;
 
   constructor(parts: QuestionParts, requests: PatternRequests) {
     this.#parts = parts;
@@ -63,7 +76,56 @@ export class PatternQuestions {
     const [, slot, after = 'state', channel = ''] = CURSOR.exec(cursor || '0') ?? [];
     if (slot === undefined)
       throw new HalodError('bad-position', 'this is not a cursor from a page of the state of a pattern');
-    const first = { channel, slot: Number(slot), after };
+    const key = JSON.stringify([choice, cursor]);
+    const page = this.#waiting.get(key) ?? { choice, first: { channel, slot: Number(slot), after }, answers: [] };
+    page.answers.push(answer);
+    this.#waiting.set(key, page);
+    this.#beginWaiting();
+  }
+
+  #beginWaiting(): void {
+    for (const [key, page] of this.#waiting) {
+      if (this.#begunCount === PAGES_AT_ONCE) return;
+      this.#waiting.delete(key);
+      this.#begunCount++;
+      this.#ask(page, (result) => (result.ok ? this.#deliver(page, result.value) : this.#fail(page.answers, result)));
+    }
+  }
+
+  /** The page counts as begun until its last reader has it. */
+  #deliver({ answers }: WaitingPage, value: PatternStatePage): void {
+    const { answerQueues, timers } = this.#parts;
+    const { own } = answerQueues;
+    const bytes = value.entries.reduce((sum, { data }) => sum + data.length, 0);
+    const left = new Set(answers.keys());
+    const deadline = timers.deadline(TIMEOUTS.queuedReadMs, () => {
+      const unanswered = answers.filter((_, i) => left.delete(i));
+      this.#fail(unanswered, { ok: false, error: NO_ANSWER });
+    });
+    for (const [i, answer] of answers.entries()) {
+      const deliver = (): void => {
+        if (!left.delete(i)) return;
+        own.charge(bytes);
+        answer({ ok: true, value });
+        if (left.size > 0) return;
+        deadline.cancel();
+        this.#begunCount--;
+        this.#beginWaiting();
+      };
+      own.run(deliver, deliver, 'ahead');
+    }
+  }
+
+  /** Every page needs all owners, so during a fault the waiting ones would fail too, but only one after the other. */
+  #fail(answers: WaitingPage['answers'], result: FailedResult): void {
+    const others = result.error.retry ? [...this.#waiting.values()].flatMap((page) => page.answers) : [];
+    if (result.error.retry) this.#waiting.clear();
+    this.#begunCount--;
+    for (const answer of [...answers, ...others]) answer(result);
+    this.#beginWaiting();
+  }
+
+  #ask({ choice, first }: WaitingPage, answer: ResultCallback<PatternStatePage>): void {
     // the owners have about the same share of any range of slots, so their answers together fill about one page
     const bytes = (): number => Math.ceil(LIMITS.statePageBytes / this.#requests.owners().length);
     this.#requests.askOwners(

@@ -5,7 +5,7 @@ import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { encodePattern, type PatternMessage, type PatternMessageOf } from '../../../wire/peer/patterns.js';
-import type { AnswerQueue, AnswerQueues } from '../../cluster/answer-queues.js';
+import type { AnswerKind, AnswerQueue, AnswerQueues } from '../../cluster/answer-queues.js';
 import type { Membership } from '../../cluster/membership/membership.js';
 import type { Placement } from '../../cluster/placement.js';
 import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
@@ -181,7 +181,7 @@ export class PatternRequests {
     return node === this.#parts.self || this.#parts.network.hasHadLink(node);
   }
 
-  replyTo(to: NodeId, req: number, kind: 'patterns' | 'jobs' = 'patterns'): PatternReply {
+  replyTo(to: NodeId, req: number, kind: AnswerKind = 'patterns'): PatternReply {
     const { self, requests, membership, answerQueues, slices } = this.#parts;
     const hop = this.relay.hopFrom(to);
     const generation = membership.get(to)?.record.generation;

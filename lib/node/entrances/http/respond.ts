@@ -6,9 +6,13 @@ import type { PublishOutcome } from '../../../wire/messages.js';
 import { ComeBackLater } from '../../access/auth/hook-calls.js';
 import { refuseWithEvent } from './event-source.js';
 
+/** While a text waits for its reader, Node.js keeps it beside its bytes. Only the bytes count towards `--client-memory`. */
+const TEXT_LENGTH_MAX = 64 * 1024;
+
 export function sendJson(response: ServerResponse, status: number, json: string | Uint8Array): void {
   if (response.headersSent || response.destroyed) return;
-  response.writeHead(status, jsonHeaders(json)).end(json);
+  const body = typeof json === 'string' && json.length > TEXT_LENGTH_MAX ? Buffer.from(json) : json;
+  response.writeHead(status, jsonHeaders(body)).end(body);
 }
 
 export function jsonHeaders(json: string | Uint8Array): Record<string, string | number> {

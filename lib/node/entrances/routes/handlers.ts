@@ -36,7 +36,7 @@ import { callGroups, type GroupCallContext } from './group-calls.js';
 import { describeNode, describeUser, type HelloContext } from './hello.js';
 import type { Call, UnidentifiedCall } from './incoming-call.js';
 import { servePattern } from './patterns.js';
-import { stateJson } from './state.js';
+import { isLargeState, LARGE_STATES, stateJson } from './state.js';
 import { longPoll, type Reader, type SubscribeContext, subscribe } from './subscribe.js';
 import { parseSubscriptions } from './subscriptions.js';
 
@@ -146,10 +146,14 @@ export async function history(call: Call, context: ChannelCallContext): Promise<
 export async function state(call: Call, context: ChannelCallContext): Promise<void> {
   if (call.target.query.has('match')) return readByPattern('state', call, context);
   const channel = await readableChannelOf(call, context);
-  const json = await stateJson(await readState(context, channel, call.quotas));
-  // check again, because the client may have been kicked meanwhile
-  checkMayRead(call.access, channel, context);
-  sendJson(call.response, 200, json);
+  const values = await readState(context, channel, call.quotas);
+  const answer = async (): Promise<void> => {
+    const json = await stateJson(values);
+    // check again, because the client may have been kicked meanwhile
+    checkMayRead(call.access, channel, context);
+    sendJson(call.response, 200, json);
+  };
+  await (isLargeState(values) ? LARGE_STATES.take(call.response, answer) : answer());
 }
 
 /** Deletes the message whose id follows the channel, or the whole history. */

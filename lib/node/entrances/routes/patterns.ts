@@ -21,10 +21,13 @@ import { afterFrom, streamStartFrom } from '../http/request.js';
 import { sendJson } from '../http/respond.js';
 import { checkNotDraining, checkServing } from '../pipeline/serving.js';
 import { PatternEventStream } from '../transports/pattern-stream.js';
+import { LargeAnswers } from './large-answers.js';
 import { checkStateSize } from './state.js';
 import { admit, framingFor, type Reader, remainingValidMs, type SubscribeContext } from './subscribe.js';
 
 const NO_WAIT_MS = 0;
+/** Apart from the states of single channels, which must not wait for other nodes or the app's `authorize`. */
+const LARGE_STATES = new LargeAnswers();
 
 type PatternCallContext = PatternContext & SubscribeContext;
 
@@ -53,7 +56,7 @@ export async function servePattern(
   response.on('close', () => pendingReads.close());
   const reading = { context, client: access, match, pendingReads, since: Date.now() };
   if (kind === 'subscribe') return stream(call, reading);
-  if (kind === 'state') return sendJson(response, 200, await stateJson(reading, quotas));
+  if (kind === 'state') return sendState(call, reading);
   const json = await pageJson(kind, call, reading);
   if (areInDebt(quotas)) throw rateError();
   for (const quota of quotas) quota.spend(0, json.length);
@@ -110,15 +113,26 @@ async function pageJson(
   }
 }
 
-/** The position is taken first, so that a reader which goes on from there misses no change. */
-async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Promise<string> {
+/** A state of several pages is read again in its turn, because a waiting request must not hold a page. */
+async function sendState({ response, quotas }: PatternCall, reading: PatternReading): Promise<void> {
+  const send = async (pagesMax: number): Promise<boolean> => {
+    const json = await stateJson(reading, quotas, pagesMax);
+    if (json !== null) sendJson(response, 200, json);
+    return json !== null;
+  };
+  if (!(await send(1))) await LARGE_STATES.take(response, () => send(Number.POSITIVE_INFINITY));
+}
+
+/** Null if the state has more pages. The position is taken first, so that a reader which goes on from there misses no change. */
+async function stateJson(reading: PatternReading, quotas: readonly Quota[], pagesMax: number): Promise<string | null> {
   const { position } = await readPage(reading, 'now', NO_WAIT_MS);
   const channels = new Map<string, Map<string, string>>();
   const base64: Record<string, string[]> = Object.create(null);
   let bytes = 0;
-  for (let after: string | undefined = 'state'; after !== undefined;) {
+  for (let after: string | undefined = 'state', pages = 1; after !== undefined; pages++) {
     if (areInDebt(quotas)) throw rateError();
     const page = await readStatePage(reading, after);
+    if (page.more && pages === pagesMax) return null;
     for (const { entry } of page.messages) {
       const { channel, key = '', data } = entry;
       const values = channels.get(channel) ?? new Map<string, string>();
@@ -126,7 +140,10 @@ async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Pro
       const json = typeof data === 'string' ? data : `"${encodeBase64(data)}"`;
       if (json === 'null' || entry.hidden) values.delete(key);
       else values.set(key, `${JSON.stringify(key)}:${json}`);
-      if (typeof data !== 'string') base64[channel] = [...(base64[channel] ?? []), key];
+      if (typeof data !== 'string') {
+        base64[channel] ??= [];
+        base64[channel].push(key);
+      }
       bytes += channel.length + key.length + json.length;
     }
     checkStateSize(bytes);

@@ -5,9 +5,18 @@ import { LIMITS } from '../../../base/limits.js';
 import type { HistoryResult } from '../../../core/delivery/history/history-answer.js';
 import { encodeBase64 } from '../../../wire/base64.js';
 import { formatPosition } from '../../../wire/position/position.js';
+import { LargeAnswers } from './large-answers.js';
 
 /** The answer is written at once, which blocks the event loop for longer the larger it is. */
 const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;
+
+/** For all nodes of this process, since they share its memory. */
+export const LARGE_STATES = new LargeAnswers();
+
+export function isLargeState({ entries }: HistoryResult): boolean {
+  const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
+  return entries.length >= LIMITS.statePageKeys || bytes > LIMITS.statePageBytes;
+}
 
 /** @throws HalodError `too-large` */
 export function checkStateSize(bytes: number): void {
