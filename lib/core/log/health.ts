@@ -276,6 +276,16 @@ export class ClusterHealth {
     return [...this.#copies.missingSince.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
   }
 
+  /**
+   * Like `isWholeFor`, but a failed former member counts only for `awaitedMs`, and not at all if a deploy or
+   * `halod forget` has removed it. It may still be running.
+   */
+  awaitsNoNodeFor(ms: number, awaitedMs: number, now: number): boolean {
+    const { failedMembers, expectedBack, missingSince } = this.#copies;
+    if (failedMembers.length > 0 || !this.#isStableFor(ms, now)) return false;
+    return expectedBack.every((id) => now - missingSince.get(id)! >= awaitedMs);
+  }
+
   /** Within this time a node has stalled, failed, been unreachable or come back, which may have kept its users from connecting. */
   hadFaultWithin(ms: number, now: number): boolean {
     return this.lease.lapsedAt > now - ms || this.#peers.hadFaultSince(now - ms);

@@ -40,6 +40,7 @@ const KEPT_SEEDS: Readonly<Record<string, readonly number[]>> = {
   ],
   unlabelled: [1, 2, 3, 4, 14, 22, 30],
   large: [481_000_077],
+  delayed: [694_267_917],
 };
 
 for (const [profile, seeds] of Object.entries(KEPT_SEEDS)) {

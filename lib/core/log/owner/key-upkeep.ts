@@ -60,6 +60,8 @@ export class KeyUpkeep {
   readonly #run: () => void;
   /** When this node first saw each bound value whose stamp lay in the future. */
   readonly #seenAt = new WeakMap<Newest, number>();
+  /** Hidden values whose users have had time to reconnect. They are kept only in case a forgotten node returns with them. */
+  readonly #abandoned = new WeakSet<Newest>();
   #nextWarningAt = 0;
   #disputesBlockedAt = 0;
 
@@ -221,9 +223,14 @@ export class KeyUpkeep {
     const graceEndsAt = this.#storedAt(value) + BOUND_GRACE_MS;
     const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
     if (presence === 'unknown') return null;
-    if (presence === 'present') return isHidden ? 'show' : null;
+    if (presence === 'present' && !isHidden) return null;
     const { health } = this.#ports;
-    const isWhole = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
+    const hadNoFault = !health.hadFaultWithin(RECONNECT_MS, this.#now);
+    const isCalm = hadNoFault && health.awaitsNoNodeFor(RECONNECT_MS, HIDDEN_MS_MAX, this.#now);
+    // a forgotten node that returns ends the calm, because its link opens before it can report a user
+    if (presence === 'present') return isCalm && this.#abandoned.has(value) ? 'remove' : 'show';
+    if (isCalm && isHidden) this.#abandoned.add(value);
+    const isWhole = hadNoFault && health.isWholeFor(RECONNECT_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
     if (presence === 'left' || isWhole || isOverdue) {
       this.#ports.log('keys', `removing a bound key of ${JSON.stringify(keys.channel)}; its user: ${presence}`);

@@ -369,3 +369,65 @@ for (const ownerSide of ['its', 'the other'] as const) {
     t.deepEqual(cluster.state(), { a: 'first', b: 'alone' });
   });
 }
+
+/** Ann holds a key at a node of a new deployment, which falls silent, so that the old nodes forget it. */
+function holdingAtForgottenNode() {
+  const cluster = new KeyedCluster(3);
+  const old = cluster.live;
+  const options = { seeds: [0], channels: cluster.channels, slots: 16, deployment: 'v2' };
+  const fresh = [cluster.start(options), cluster.start(options)];
+  cluster.runUntil(() => cluster.agreed(5), 20_000);
+  const session = join(cluster, fresh[0]!);
+  cluster.set('a', 'ann', BOUND);
+  cluster.run(5_000);
+  // links that close first would be a sign that the new nodes have ended
+  cluster.stall(fresh, 10_000);
+  cluster.isolate(...fresh);
+  cluster.runUntil(() => old.every(({ core }) => core.placement.table.members.length === old.length), 20_000);
+  return { cluster, old, fresh, session };
+}
+
+for (const [awayMs, state] of [
+  [15_000, { a: 'ann' }],
+  [45_000, {}],
+] as const) {
+  test(`a user who returns ${awayMs} ms after her node was forgotten has ${JSON.stringify(state)}`, (t) => {
+    const { cluster, old, fresh } = holdingAtForgottenNode();
+    for (const node of fresh) cluster.vanish(node);
+    cluster.run(awayMs);
+    t.deepEqual(cluster.state(), {});
+    join(cluster, old[0]!);
+    cluster.run(3_000);
+    t.deepEqual(cluster.state(), state);
+  });
+}
+
+test('a user who stays at a forgotten node behind a partition gets her key back with that node', (t) => {
+  const { cluster, fresh, session } = holdingAtForgottenNode();
+  if (session.state === 'closed') join(cluster, fresh[0]!);
+  cluster.run(60_000);
+  t.deepEqual([cluster.state(), cluster.state(fresh[0]!)], [{}, { a: 'ann' }]);
+  cluster.rejoin();
+  cluster.run(8_000);
+  t.deepEqual(cluster.state(), { a: 'ann' });
+});
+
+test('a node that was forgotten an hour ago does not extend the time in which users get their keys back', (t) => {
+  const cluster = new KeyedCluster(4, {}, { timing: { ...TIMINGS.lan, forgetAfterMs: 20_000 } });
+  const owner = cluster.ownerOf('room');
+  const [home, neighbour, dead] = cluster.live.filter((node) => node !== owner) as [TestNode, TestNode, TestNode];
+  cluster.kill(dead);
+  cluster.run(3_660_000);
+  const session = join(cluster, home);
+  cluster.set('a', 'ann', BOUND);
+  cluster.run(5_000);
+  cluster.isolate(neighbour);
+  cluster.run(5_000);
+  session.onClosed(cluster.now);
+  cluster.run(5_000);
+  cluster.rejoin();
+  cluster.run(45_000);
+  join(cluster, home);
+  cluster.run(3_000);
+  t.deepEqual(cluster.state(), {});
+});
