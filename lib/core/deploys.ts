@@ -91,8 +91,10 @@ export class Deploys {
   onTable(now: number): void {
     this.#confirmed.clear();
     for (const { id, live } of this.#parts.placement.table.members) if (live) this.#forgottenSilentAt.delete(id);
-    if (!this.#hasSuccessor)
-      this.#ranAlone = this.#areSingleInstances || (this.#isOnlyOwner && !this.#parts.channels.copies.refusesPublishes);
+    if (!this.#hasSuccessor) {
+      const servesAlone = this.#isOnlyOwner && !this.#parts.channels.copies.refusesPublishes;
+      this.#ranAlone = servesAlone || this.#areSingleInstances || this.#newcomer.replacesSingleInstance;
+    }
     this.onViewChange(now);
   }
 

@@ -18,6 +18,8 @@ export class Newcomer {
   readonly #joinedAlong = new Set<NodeId>();
   /** The settled members when this node took its slots. Null until then. */
   #predecessors: readonly NodeId[] | null = null;
+  /** All members at that time, including this node and other joiners. */
+  #found: ReadonlySet<NodeId> = new Set();
   readonly #end: Timer;
 
   constructor(parts: DeliveryParts) {
@@ -29,6 +31,13 @@ export class Newcomer {
     return isNewcomer(this.#parts.membership.self);
   }
 
+  /** This node and its only predecessor are the whole cluster. */
+  get replacesSingleInstance(): boolean {
+    const { self, membership, placement } = this.#parts;
+    const isPair = placement.table.members.length === 2 && placement.listsAsLive(self);
+    return isPair && this.isActive && formerSizeOf(membership.self) === 1;
+  }
+
   /** Call it just before the node announces that it is alive. */
   beforeAlive(now: number): void {
     if (!this.isActive) return;
@@ -36,6 +45,7 @@ export class Newcomer {
     const serving = membership.members().filter((member) => isLive(member) && member.record.state !== 'joining');
     if (this.#isFounder(serving)) return this.#settle(now);
     this.#predecessors = serving.filter(({ record }) => !isNewcomer(record)).map(({ id }) => id);
+    this.#found = new Set(membership.members().map(({ id }) => id));
     // in a rolling deploy, only the first newcomer has met all predecessors
     const formerSize = Math.max(this.#predecessors.length, ...serving.map(({ record }) => formerSizeOf(record)));
     membership.setVersion(newcomerVersion(options.membership.version, formerSize), now);
@@ -53,8 +63,9 @@ export class Newcomer {
       for (const { id, state } of members) if (state === 'joining') this.#joinedAlong.add(id);
       return;
     }
-    // a larger cluster may still have the nodes of an earlier deploy, which are about to be stopped too
-    const hasFormerSize = members.length <= formerSizeOf(membership.self);
+    // A larger cluster may still have the nodes of an earlier deploy, which are about to be stopped too. Later nodes do not
+    // count: if their deploy fails, this node must be on the older side without them.
+    const hasFormerSize = members.filter(({ id }) => this.#found.has(id)).length <= formerSizeOf(membership.self);
     if (hasFormerSize && !members.some(({ id }) => this.#predecessors!.includes(id))) this.#end.setAtLatest(now);
   }
 

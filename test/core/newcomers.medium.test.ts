@@ -99,6 +99,21 @@ test('a single instance keeps publishing through deploys in which its predecesso
   }
 });
 
+for (const count of [1, 2])
+  for (const ending of ['kill', 'vanish'] as const)
+    test(`${count} nodes outlive a failed deploy (${ending}) that began before their predecessors had gone`, (t) => {
+      const { cluster, old } = clusterOf(count);
+      const [running, failing] = [add(cluster, count), add(cluster, 3)];
+      for (const node of old) cluster.kill(node);
+      cluster.run(5_000);
+      t.is(publishAll(cluster, running[0]!), CHANNELS.length);
+      for (const node of failing) cluster[ending](node);
+      cluster.run(15_000);
+      t.deepEqual(lacking(running, 2), []);
+      t.is(publishAll(cluster, running[0]!), CHANNELS.length);
+      t.is(counted(running[0]!), count);
+    });
+
 test('a scale-up moves only the share of the new node, which then leaves the path of other commits', (t) => {
   const { cluster, old } = clusterOf(3);
   const before = old[0]!.core.placement.table;
