@@ -16,6 +16,8 @@ import type { PeerNetwork } from './peer-network.js';
 const REVIEW_INTERVAL_MS = 1_000;
 /** A suspicion that other nodes confirm ends after 1.33 lease periods, and a deploy then forgets the nodes that it has killed. */
 const PASSING_LEASES = 1.5;
+/** The members behind a partition are noticed one by one. A claim must get its answer before the last one is. */
+const PASSING_LEASES_MAX = 3.5;
 
 /** `passing`: the members have just changed, so the doubt may be over in a moment. */
 export type ClaimDoubt = 'none' | 'passing' | 'lasting';
@@ -62,6 +64,8 @@ export class AbsentMembers {
   readonly #areAbsencesRepaired: boolean;
   readonly #leaseMs: number;
   readonly #absences = new Map<NodeId, Absence>();
+  /** When the latest series of suspicions and failures began. A pause or a member's return ends a series. */
+  #seriesBeganAt = 0;
   #hasWarned = false;
 
   constructor(parts: AbsenceParts, acks: number, leaseMs: number) {
@@ -76,8 +80,7 @@ export class AbsentMembers {
   claimDoubt(now: number): ClaimDoubt {
     this.#review(now);
     if (!this.#isInDoubt) return 'none';
-    const changedAt = Math.max(...[...this.#absences.values()].map((absence) => absence.changedAt));
-    if (now - changedAt < PASSING_LEASES * this.#leaseMs) return 'passing';
+    if (this.#hasJustChanged(now) && now - this.#seriesBeganAt < PASSING_LEASES_MAX * this.#leaseMs) return 'passing';
     if (!this.#hasWarned)
       this.#parts.ports.warn?.(
         'publishes with ifAbsent are refused, because absent nodes may have given the key away; ' +
@@ -85,6 +88,10 @@ export class AbsentMembers {
       );
     this.#hasWarned = true;
     return 'lasting';
+  }
+
+  #hasJustChanged(now: number): boolean {
+    return [...this.#absences.values()].some(({ changedAt }) => now - changedAt < PASSING_LEASES * this.#leaseMs);
   }
 
   has(id: NodeId): boolean {
@@ -114,6 +121,7 @@ export class AbsentMembers {
     // after a restart of all nodes, this process has only seen the others joining, but they have their values
     const isRejoining = memberMemory.isRejoining(record);
     if (!isSilent && !hasRestarted && !isReturning && !isRejoining) return void this.#absences.delete(id);
+    if (!isSilent || !this.#hasJustChanged(now)) this.#seriesBeganAt = now;
     const keepsEnd = earlier?.hasEnded === true && (!isSilent || earlier.state === 'suspect');
     const absence: Absence = {
       record,

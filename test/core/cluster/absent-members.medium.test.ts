@@ -1,5 +1,6 @@
 /** Which side grants a claim while members are absent. Each claim is tried in channels of many slots, and so at every owner. */
 import test from 'ava';
+import { leaseMsOf, TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { ChannelsOptions } from '../../../lib/core/log/options.js';
 import type { TestNode } from '../cluster.js';
 import { codeOf, KeyedCluster } from '../log/keyed-cluster.js';
@@ -281,4 +282,18 @@ test('a claim that has left the history during a partition is not confirmed to a
   t.is(claim(cluster, fresh), 'ok');
   cluster.rejoin();
   t.is(outcomesOf(cluster, attempt()), 'exists');
+});
+
+test('a claim is refused before its deadline although members keep falling silent', (t) => {
+  const cluster = new KeyedCluster(9, { leaseMs: leaseMsOf(TIMINGS.lan) }, { timing: TIMINGS.lan });
+  const owner = cluster.ownerOf('room');
+  const others = cluster.live.filter((node) => node !== owner);
+  for (const node of others.splice(-2)) cluster.vanish(node);
+  cluster.runUntil(() => owner.core.channels.health.claimDoubt(cluster.now) === 'passing', 10_000);
+  const sent = cluster.publish(owner, 'room', 1, undefined, undefined, { key: 'seat', ifAbsent: true });
+  for (const node of others.slice(-3)) {
+    cluster.vanish(node);
+    cluster.run(3_000);
+  }
+  t.is(sent.result && codeOf(sent.result), 'unavailable');
 });
