@@ -297,3 +297,15 @@ test('a claim is refused before its deadline although members keep falling silen
   }
   t.is(sent.result && codeOf(sent.result), 'unavailable');
 });
+
+test('a claim that only a joiner has confirmed does not win, because the other side does not miss that joiner', (t) => {
+  const cluster = new KeyedCluster(3);
+  const owner = cluster.ownerOf('room');
+  const others = cluster.live.filter((node) => node !== owner);
+  const joiner = cluster.start({ seeds: [owner.index], channels: cluster.channels, slots: 16 });
+  cluster.isolate(owner, joiner);
+  const first = cluster.publish(owner, 'room', 1, undefined, undefined, { key: 'seat', ifAbsent: true });
+  cluster.run(15_000);
+  t.is(codeOf(cluster.set('seat', 2, { ifAbsent: true }, others[0]!)), 'ok');
+  t.false(first.result!.ok);
+});

@@ -380,7 +380,8 @@ export class Owner {
     const publish = new WaitingPublish(request, channel, log, this.#store.entries.at(address), now, workBytes);
     this.#delivery.onAppended(publish);
     const forwarder = this.#copies.replicateNewEntry(log, request.ackDelegate?.node, now);
-    if (forwarder !== null && this.#mayDelegate(channel)) forwarder.delegate(publish);
+    // only the owner can tell whether a claim has enough copies and no rival
+    if (forwarder !== null && !request.entry.ifAbsent && this.#mayDelegate(channel)) forwarder.delegate(publish);
   }
 
   /**

@@ -349,10 +349,11 @@ export class Delivery {
     // if the publisher sent the message again, it may have been delivered long ago and have lost a copy since
     const hasCopies = copies >= this.#copies.requiredHolders && this.#copies.otherZones.heldUpTo(log) >= s;
     const isStored = hasCopies && (channel.findPart(log)?.deliveredUpTo ?? 0) >= s;
-    if (!isStored) return void this.#toAnswer.push(publish);
+    const isClaim = publish.request.entry.ifAbsent;
+    if (!isStored || (isClaim && !this.#copies.isHeldByMembers(log, s))) return void this.#toAnswer.push(publish);
     // Members may have become absent while a claim waited. If they were a deployment, the commit has stopped waiting for them, so
     // they may grant the key too. The owner decides again when the claim is retried.
-    const isInDoubt = publish.request.entry.ifAbsent && this.#health.claimDoubt(now) !== 'none';
+    const isInDoubt = isClaim && this.#health.claimDoubt(now) !== 'none';
     this.#answer(publish, isInDoubt ? MOVED_IN_DOUBT : publish.success(copies));
   }
 

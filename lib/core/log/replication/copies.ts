@@ -255,6 +255,16 @@ export class Copies {
     return this.#missingSince;
   }
 
+  /**
+   * Whether enough nodes hold the entry without the joiners, unless there are too few others. A claim needs that: the other side
+   * of a partition may not know a joiner, and grants claims if it misses only this node.
+   */
+  isHeldByMembers(log: SlotLog, s: number): boolean {
+    const live = this.#members.filter((member) => member.live).map(({ id }) => id);
+    const holders = live.filter((id) => id === this.self.id || log.heldByOneOf(new Set([id])) >= s);
+    return holders.length >= Math.min(this.#requiredHolders, live.length);
+  }
+
   isLive(id: NodeId): boolean {
     return this.#peers.get(id)?.isLive === true;
   }
