@@ -39,7 +39,7 @@ const KEPT_SEEDS: Readonly<Record<string, readonly number[]>> = {
     20_891_335,
   ],
   unlabelled: [1, 2, 3, 4, 14, 22, 30, 709_905_551],
-  large: [481_000_077, 630_930_571],
+  large: [481_000_077, 630_930_571, 27_772_283],
   delayed: [694_267_917],
 };
 

@@ -84,7 +84,7 @@ export class FormerSlots {
     this.#discarding = slot;
     for (const channel of [...slot.activeChannels]) {
       while (this.#discarding === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
-        this.#store.removeFirst(channel, 'size', this.#slices.now);
+        this.#store.discardFirst(channel, this.#slices.now);
         yield COST.update;
       }
     }

@@ -616,6 +616,15 @@ export class ChannelStore {
     return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
   }
 
+  /**
+   * Removes the oldest entry of a slot that other nodes go on holding. The id of an open job is freed, or a later owner
+   * would take the job for the retry of one that is done.
+   */
+  discardFirst(channel: Channel, now: number, freesId = false): void {
+    const isOpen = this.holds.hasGroups && this.queues.of(channel).some(({ index }) => index === 0);
+    this.removeFirst(channel, 'size', now, freesId || isOpen);
+  }
+
   /** Removes the oldest entry of the channel. Unless `freesId`, its id normally stays taken for a while. Any cause but age has the reason `size`. */
   removeFirst(channel: Channel, reason: GapReason, now: number, freesId = false): void {
     const address = channel.at(0)!;
@@ -787,7 +796,7 @@ export class ChannelStore {
 
   #emptySlot(slot: SlotState, now: number, { freesIds }: { readonly freesIds: boolean }): void {
     for (const channel of [...slot.activeChannels, ...slot.unpackIdle(Number.POSITIVE_INFINITY)]) {
-      while (channel.length > 0) this.removeFirst(channel, 'size', now, freesIds);
+      while (channel.length > 0) this.discardFirst(channel, now, freesIds);
       this.#removeChannel(channel);
     }
     for (const log of slot.logs) this.queues.forgetLog(log);
