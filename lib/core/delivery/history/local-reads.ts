@@ -512,7 +512,11 @@ class Collector {
     if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
     const isDuplicate = this.#channel.hasDuplicates && this.#readerHasDuplicateOf(address);
     this.#position.set(log.id, s);
-    if (isDuplicate || isVoid) return void this.#skippedCount++;
+    // the edits of such a message may have been removed with its retry
+    const mayBeOutdated =
+      this.#appliesEdits &&
+      this.#store.deduplicator.wasRetryRemoved(this.#channel, this.#store.entryAt(this.#channel, address));
+    if (isDuplicate || isVoid || mayBeOutdated) return void this.#skippedCount++;
     if (this.#lastLog !== log.id) this.#others = othersIn(this.#position, log.id);
     this.#lastLog = log.id;
     const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);

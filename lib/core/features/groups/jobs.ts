@@ -54,7 +54,7 @@ export function isJob(store: ChannelStore, queue: WorkQueue, queued: QueuedEntry
   const { channel, work } = queue;
   const entry = store.entryAt(channel, queued.address);
   if (!isMessageForWorkers(entry) || entry.isDuplicate || !work.backlog.start.owes(channel, queued.stamp)) return false;
-  if (queued.stamp <= channel.removedStamp && store.deduplicator.wasRetryRemoved(channel, entry)) return false;
+  if (store.deduplicator.wasRetryRemoved(channel, entry)) return false;
   // an entry may arrive after its message was stored again and done
   const isDone = (other: number): boolean =>
     work.backlog.isDone(store.entries.partAt(channel, other).log, store.entries.sOf(other));

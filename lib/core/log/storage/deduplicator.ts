@@ -407,8 +407,9 @@ export class Deduplicator {
     return hasOwnDeletion || this.#has(channel, hashOfDeleted(channel, entry));
   }
 
-  /** For an entry that is older than a removed one: whether retention has removed a retry of its message. */
+  /** Whether retention has removed a retry of this entry's message, while a group has kept this earlier attempt. */
   wasRetryRemoved(channel: Channel, entry: EntryReader): boolean {
+    if (entry.stamp > channel.removedStamp) return false;
     const { seq, user, publisher } = entry;
     if (seq > 0) return seq <= (channel.producers.find(user, publisher, this.#slices.now)?.removedSeq ?? 0);
     return ownsId(entry, channel.clearedStamp) && this.#hasRemoved(channel.slot.number, hashOfHeld(channel, entry));
