@@ -82,7 +82,7 @@ const command = benchmark('bench -- features', 'measure each feature through eac
   .argument('[names...]', 'the rows or groups to measure; default: all')
   .option('--list', 'list the groups and their rows')
   .option('--sizes <SMALL,LARGE>', "the sizes of the inputs, instead of each row's own", twoSizes)
-  .option('--seconds <N>', 'the least time of a run', positiveNumber, 0.25)
+  .option('--seconds <N>', 'the least time of a run', positiveNumber, 1)
   .option('--runs <N>', 'the runs after the warm-up; 0 reports the stored results', wholeNumber(0), 3)
   .option('--warm-up <N>', 'the messages that each new server sends before its first row', wholeNumber(0), 5_000)
   .option('--timeout <SECONDS>', 'the time after which a row fails', positiveNumber, 120)
