@@ -510,13 +510,10 @@ class Collector {
     const { log, deliveredUpTo } = this.#partOf(index);
     const { s, isVoid } = this.#store.entryAt(this.#channel, address);
     if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
-    const isDuplicate = this.#channel.hasDuplicates && this.#readerHasDuplicateOf(address);
+    const isDuplicate =
+      (this.#channel.hasDuplicates && this.#readerHasDuplicateOf(address)) || this.#mayLackEdits(address);
     this.#position.set(log.id, s);
-    // the edits of such a message may have been removed with its retry
-    const mayBeOutdated =
-      this.#appliesEdits &&
-      this.#store.deduplicator.wasRetryRemoved(this.#channel, this.#store.entryAt(this.#channel, address));
-    if (isDuplicate || isVoid || mayBeOutdated) return void this.#skippedCount++;
+    if (isDuplicate || isVoid) return void this.#skippedCount++;
     if (this.#lastLog !== log.id) this.#others = othersIn(this.#position, log.id);
     this.#lastLog = log.id;
     const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);
@@ -530,6 +527,12 @@ class Collector {
     for (const { log, deliveredUpTo } of this.#channel.parts) {
       if (deliveredUpTo > lastEntryOf(this.#position, log.id)) this.#position.set(log.id, deliveredUpTo);
     }
+  }
+
+  /** If retention has removed a retry of the message, its edits may have gone too. */
+  #mayLackEdits(address: number): boolean {
+    const [store, channel] = [this.#store, this.#channel];
+    return this.#appliesEdits && store.deduplicator.wasRetryRemoved(channel, store.entryAt(channel, address));
   }
 
   #readerHasDuplicateOf(address: number): boolean {
