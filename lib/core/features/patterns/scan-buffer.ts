@@ -15,11 +15,35 @@ import { bytesOfItem, RANKS, slotOfPlace, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const BYTES_MAX = 4 * 1024 * 1024;
+/** All buffers together may take this share of the memory for history, which follows the size of the machine. */
+const HISTORY_SHARE = 1 / 4;
 
 const bytesOf = (items: readonly PatternItem[]): number => items.reduce((sum, item) => sum + bytesOfItem(item), 0);
 
+/** What the buffers of one node hold together. Beyond its limit, those that are larger than their share overflow. */
+export class ScanMemory {
+  readonly #bytesMax: number;
+  #bytes = 0;
+  /** The buffers that are not empty. */
+  #count = 0;
+
+  constructor(historyMemory: number) {
+    this.#bytesMax = Math.max(BYTES_MAX, historyMemory * HISTORY_SHARE);
+  }
+
+  onResized(before: number, after: number): void {
+    this.#bytes += after - before;
+    this.#count += Math.sign(after) - Math.sign(before);
+  }
+
+  isTooLarge(bytes: number): boolean {
+    return bytes > BYTES_MAX || (this.#bytes > this.#bytesMax && bytes * this.#count > this.#bytesMax);
+  }
+}
+
 export class ScanBuffer {
   readonly #channels: Channels;
+  readonly #memory: ScanMemory;
   /** Invariant: `#items` has all delivered items above this stamp, except in gained slots. While it is null, nothing is buffered. */
   #after: number | null = null;
   #items: PatternItem[] = [];
@@ -32,8 +56,9 @@ export class ScanBuffer {
   readonly #ofGained = new Map<string, PatternItem[]>();
   #bytes = 0;
 
-  constructor(channels: Channels) {
+  constructor(channels: Channels, memory: ScanMemory) {
     this.#channels = channels;
+    this.#memory = memory;
   }
 
   get after(): number | null {
@@ -64,7 +89,7 @@ export class ScanBuffer {
     this.#items = [];
     this.#earlierTables = [];
     this.#ofGained.clear();
-    this.#bytes = 0;
+    this.#resize(0);
   }
 
   add(item: PatternItem): void {
@@ -138,18 +163,24 @@ export class ScanBuffer {
   }
 
   #addBytes(bytes: number): void {
-    this.#bytes += bytes;
-    if (this.#bytes > BYTES_MAX) this.clear();
+    this.#resize(this.#bytes + bytes);
+    if (this.#memory.isTooLarge(this.#bytes)) this.clear();
+  }
+
+  #resize(bytes: number): void {
+    this.#memory.onResized(this.#bytes, bytes);
+    this.#bytes = bytes;
   }
 
   #keep(isKept: (item: PatternItem) => boolean): void {
     this.#items = this.#items.filter(isKept);
-    this.#bytes = bytesOf(this.#items);
+    let bytes = bytesOf(this.#items);
     for (const [name, items] of this.#ofGained) {
       const kept = items.filter(isKept);
       if (kept.length === 0) this.#ofGained.delete(name);
       else this.#ofGained.set(name, kept);
-      this.#bytes += bytesOf(kept);
+      bytes += bytesOf(kept);
     }
+    this.#resize(bytes);
   }
 }

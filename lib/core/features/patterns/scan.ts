@@ -11,7 +11,7 @@ import type { Channels } from '../../log/channels.js';
 import { PatternBacklog } from './backlog.js';
 import { ALL_CHANNELS, FROM_NOW, fieldsOf, RANKS } from './items.js';
 import type { LateEntries } from './late-entries.js';
-import { ScanBuffer } from './scan-buffer.js';
+import { ScanBuffer, type ScanMemory } from './scan-buffer.js';
 import type { Selection } from './selection.js';
 
 const DELETIONS_MAX = 10_000;
@@ -35,12 +35,16 @@ export class PatternScan {
   /** The deletions since the last page. The window on the reader's node may still have the deleted messages. */
   #deletions: PatternItem[] = [];
 
-  constructor(channels: Channels, late: LateEntries, selection: Selection, after: number) {
+  constructor(channels: Channels, late: LateEntries, memory: ScanMemory, selection: Selection, after: number) {
     this.#channels = channels;
     this.#late = late;
-    this.#buffer = new ScanBuffer(channels);
+    this.#buffer = new ScanBuffer(channels, memory);
     this.selection = selection;
     this.#sentUpTo = after;
+  }
+
+  close(): void {
+    this.#buffer.clear();
   }
 
   /** Too many deletions are waiting, so the stream has to begin again. */

@@ -16,6 +16,7 @@ import { FROM_NOW, RANKS } from './items.js';
 import type { NoteParts } from './parts.js';
 import type { PatternReply, PatternRequests } from './requests.js';
 import { PatternScan, type ScanPage } from './scan.js';
+import { ScanMemory } from './scan-buffer.js';
 import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
 
 /** A stream that is not pulled for this long is dropped. Readers cause a pull more often, even if they only wait. */
@@ -57,12 +58,14 @@ export class PatternScans {
   readonly #streams = new Map<string, Stream>();
   readonly #index = new SelectionIndex<Stream>();
   readonly #waiting = new Set<Stream>();
+  readonly #memory: ScanMemory;
   #table: Table;
 
   constructor(parts: NoteParts, requests: PatternRequests, closer: StampCloser) {
     this.#parts = parts;
     this.#requests = requests;
     this.#closer = closer;
+    this.#memory = new ScanMemory(parts.channels.store.options.historyBytesPerNode);
     this.#table = parts.placement.table;
     parts.timers.every(IDLE_MS / 3, (now) => this.#sweep(now));
   }
@@ -135,7 +138,7 @@ export class PatternScans {
 
   #open(identity: Pick<Stream, 'from' | 'id' | 'name' | 'selection'>, after: number): Stream {
     const { channels, slices } = this.#parts;
-    const scan = new PatternScan(channels, this.#closer.late, identity.selection, after);
+    const scan = new PatternScan(channels, this.#closer.late, this.#memory, identity.selection, after);
     const times = { openedAt: slices.now, pulledAt: slices.now };
     const stream = { ...identity, ...times, scan, round: 0, pull: null, needsRewind: false, knowsOfNewItems: true };
     this.#streams.set(`${stream.from} ${stream.id}`, stream);
@@ -158,6 +161,7 @@ export class PatternScans {
     this.#refusePull(stream);
     this.#streams.delete(`${stream.from} ${stream.id}`);
     this.#index.delete(stream);
+    stream.scan.close();
   }
 
   #refusePull(stream: Stream): void {
