@@ -66,11 +66,12 @@ export async function createToken(token: NewToken): Promise<string> {
   const checkedInfo: unknown = infoJson === '' ? undefined : JSON.parse(infoJson);
   const validMs = readValue({ kind: duration(SECOND, YEAR) }, expires, 'expires') as number;
   const { SignJWT } = await loadJose();
+  const now = Date.now();
   // claims that are undefined do not appear in the token's JSON
   return new SignJWT({ channels, sockets, info: checkedInfo, aud: audience, iss: issuer } as JWTPayload)
     .setProtectedHeader({ alg: 'HS256', typ: 'JWT' })
     .setSubject(user)
-    .setIssuedAt()
-    .setExpirationTime(Math.floor((Date.now() + validMs) / 1_000))
+    .setIssuedAt(Math.floor(now / 1_000))
+    .setExpirationTime(Math.floor((now + validMs) / 1_000))
     .sign(new TextEncoder().encode(secret));
 }
