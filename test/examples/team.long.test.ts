@@ -214,7 +214,8 @@ testWithSite('members share a board and a chat, get mail if they do not read, an
   await ann.page.getByText('Issue 3').waitFor({ state: 'detached' });
   await scrollChatTo(bob.page, 'ann Old 1');
   await site.untilEqual(tabs);
-  // too large for a message
+  // a row that is too large for a message, which the example's schema would refuse
+  await site.db.query('alter table issues drop constraint issues_title_check');
   t.is(await site.call('ann', 'POST', `${PROJECT}/issues`, { title: 'x'.repeat(70_000) }), 200);
   await site.untilEqual(tabs);
 

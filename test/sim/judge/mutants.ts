@@ -42,7 +42,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'both sides of a partition grant claims',
-    edit: inLog('owner/owner', "doubt === 'none'", 'true'),
+    edit: inLog('health', "this.#peers.claimDoubt?.(now) ?? 'none'", "'none'"),
     rule: 'one-winner',
     scripted: [claimsInPartition(4, 2, 0)],
   },
