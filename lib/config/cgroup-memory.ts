@@ -10,9 +10,10 @@ const ROOT = '/sys/fs/cgroup';
 /** Infinite without a limit. With version 2, a container does not see the groups above its own. */
 export function inheritedMemoryLimit(read: (path: string) => string = readOrEmpty): number {
   const groups = read('/proc/self/cgroup');
-  const ofVersion1 = /^\d+:memory:(.*)/m.exec(groups)?.[1];
+  const ofVersion1 = /^\d+:(?:\w+,)*memory(?:,\w+)*:(.*)/m.exec(groups)?.[1];
   if (ofVersion1 !== undefined) return hierarchicalLimitOf(ofVersion1, read);
-  const limits = withAncestors(/^0::(.*)/m.exec(groups)?.[1]).map((group) => read(`${ROOT}${group}/memory.max`));
+  const folders = withAncestors(/^0::(.*)/m.exec(groups)?.[1]).map((group) => ROOT + group);
+  const limits = folders.flatMap((folder) => [read(`${folder}/memory.max`), read(`${folder}/memory.high`)]);
   return Math.min(...limits.map((text) => Number(text) || Number.POSITIVE_INFINITY));
 }
 

@@ -16,7 +16,6 @@ const HEAP_FACTOR = 4;
 const STEP_BYTES = 16 * MiB;
 /** Memory is short above these shares of its limits. V8 needs room to collect the heap, and gives up before it is full. */
 const SHORT_SHARE = { total: 0.85, heap: 0.7 } as const;
-const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g;
 /** The primary process tells its workers in this variable how many they are, because each runs with `--workers 1`. */
 export const WORKERS_VARIABLE = '_HALOD_WORKERS';
 
@@ -34,16 +33,19 @@ export function machineMemory(): MachineMemory {
   const workers = Number(process.env[WORKERS_VARIABLE]) || 1;
   // without a limit, the result is 0, undefined or 2^64, depending on the runtime
   const containerBytes = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
-  const totalBytes = Math.min(containerBytes, inheritedMemoryLimit(), totalmem()) / workers;
-  return { totalBytes, heapBytes: heapLimit() };
+  const visibleBytes = Math.min(containerBytes, totalmem());
+  return { totalBytes: Math.min(visibleBytes, inheritedMemoryLimit()) / workers, heapBytes: heapLimit(visibleBytes) };
 }
 
-function heapLimit(): number {
+function heapLimit(visibleBytes: number): number {
   // Bun's heap has no limit of its own
   if (process.versions['bun'] !== undefined) return Number.POSITIVE_INFINITY;
-  // `heap_size_limit` includes the young generation, so it can be far above what --max-old-space-size allows
-  const flag = [...`${process.env['NODE_OPTIONS']} ${process.execArgv}`.matchAll(OLD_SPACE_FLAG)].at(-1);
-  return Math.min(getHeapStatistics().heap_size_limit, Number(flag?.[1]) * MiB || Number.POSITIVE_INFINITY);
+  // `heap_size_limit` includes the young generation, so it can be far above what a flag allows for the old one
+  const flags = `${process.env['NODE_OPTIONS']} ${process.execArgv}`.replaceAll('_', '-');
+  const last = (flag: RegExp): number => Number([...flags.matchAll(flag)].at(-1)?.[1]);
+  const share = last(/--max-old-space-size-percentage[= ,]([\d.]+)/g) / 100;
+  const oldBytes = share * visibleBytes || last(/--max-old-space-size=(\d+)/g) * MiB;
+  return Math.min(getHeapStatistics().heap_size_limit, oldBytes || Number.POSITIVE_INFINITY);
 }
 
 /** `comingBytes`: what the heap is about to grow by. */

@@ -12,11 +12,16 @@ test('with version 2 of control groups, the lowest limit of all ancestors counts
   t.is(limitWith('0::/\n', { 'memory.max': '700\n' }), 700);
 });
 
+test('an ancestor that throttles its memory limits it too', (t) => {
+  t.is(limitWith('0::/a/b\n', { 'a/memory.max': '900\n', 'a/memory.high': '500\n' }), 500);
+});
+
 test('with version 1, the limit is found on the host and inside a container', (t) => {
   const groups = '5:cpu:/other\n4:memory:/task/app\n0::/\n';
   const stat = 'cache 1\nhierarchical_memory_limit 500\nhierarchical_memsw_limit 900\n';
   t.is(limitWith(groups, { 'memory/task/app/memory.stat': stat }), 500);
   t.is(limitWith(groups, { 'memory/memory.stat': stat }), 500);
+  t.is(limitWith('4:cpu,memory,pids:/task\n', { 'memory/task/memory.stat': stat }), 500);
 });
 
 test('there is no limit without control groups, or if none of them has one', (t) => {

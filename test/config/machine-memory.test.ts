@@ -1,3 +1,5 @@
+import { execFileSync } from 'node:child_process';
+import { totalmem } from 'node:os';
 import test from 'ava';
 import { budgetWarnings, defaultBudgets } from '../../lib/config/machine-memory.js';
 
@@ -16,6 +18,15 @@ test('the default budgets follow the container and the heap, up to 256 MiB', (t)
     [512, Number.POSITIVE_INFINITY, 32, 32],
   ] as const)
     t.deepEqual(defaultBudgets(machineOf(total, heap)), budgetsOf(history, client), `${total} and ${heap} MiB`);
+});
+
+test('the heap is what a flag allows, as a size or as a percentage', (t) => {
+  const module = new URL('../../lib/config/machine-memory.js', import.meta.url);
+  const program = `console.log((await import('${module}')).machineMemory().heapBytes)`;
+  const heapWith = (...flags: string[]) => Number(execFileSync(process.execPath, [...flags, '--eval', program]));
+  t.is(heapWith('--max_old_space_size=300'), 300 * MiB);
+  const half = Math.min(process.constrainedMemory() || totalmem(), totalmem()) / 2;
+  t.true(Math.abs(heapWith('--max-old-space-size-percentage=50', '--max-old-space-size=300') - half) < MiB);
 });
 
 test('a budget that does not fit gets a warning with the cause and a size that does', (t) => {
