@@ -1,17 +1,21 @@
 /** Reads text and JSON that users have saved. Errors never quote the text, because it may hold a secret. */
 import { readFile, stat } from 'node:fs/promises';
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+import { MiB } from './kinds.js';
 
 /** A node reads its files again later, but a pipe such as `<(…)` gives its content only once. */
 const pipeContents = new Map<string, Buffer>();
 
+const FILE_BYTES_MAX = 16 * MiB;
 const JSON_RULES =
   'JSON needs plain "double quotes" and spaces, and has no comments, trailing commas or single backslashes';
 
 /** The text has `\n` as its line ending. @throws Error that names the file and the cause */
 export async function readTextFile(path: string): Promise<string> {
   try {
-    const isPipe = (await stat(path)).isFIFO();
+    const file = await stat(path);
+    if (file.size > FILE_BYTES_MAX) throw new Error(`it is larger than ${FILE_BYTES_MAX / MiB} MiB`);
+    const isPipe = file.isFIFO();
     const bytes = pipeContents.get(path) ?? (await readFile(path));
     if (isPipe && bytes.length === 0) throw new Error('it is a pipe that is empty, or that another process has read');
     if (isPipe) pipeContents.set(path, bytes);
