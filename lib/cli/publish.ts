@@ -88,20 +88,24 @@ async function publishLines(channel: string, options: PublishFlags): Promise<voi
   let stored = 0;
   let refused = 0;
   let shouldWarn = !options.text;
-  for await (const lines of linesOfInput()) {
-    if (shouldWarn && lines.some(isBrokenJson)) {
-      const lineNumber = stored + refused + lines.findIndex(isBrokenJson) + 1;
-      note(`line ${lineNumber} is not valid JSON; such lines are sent as text, one message each`);
+  let count = 0;
+  for await (const texts of linesOfInput()) {
+    const lines = texts.map((text) => ({ text, number: ++count })).filter(({ text }) => options.text || text.trim());
+    const broken = shouldWarn && lines.find(({ text }) => isBrokenJson(text));
+    if (broken) {
+      note(`line ${broken.number} is not valid JSON; such lines are sent as text, one message each`);
       shouldWarn = false;
     }
-    for (const batch of inBatches(lines.map((line) => messageOf(channel, line, dataOptions)))) {
+    let index = 0;
+    for (const batch of inBatches(lines.map(({ text }) => messageOf(channel, text, dataOptions)))) {
       for (const outcome of await publishBatch(batch, options)) {
+        const { number } = lines[index++]!;
         const error = 'error' in outcome ? outcome.error : undefined;
         if (error) refused++;
         else stored++;
         if (options.json) printJson(outcome);
         else if (error)
-          printLine(`${colour('red', 'refused')} line ${stored + refused}: ${escaped(error.message)} (${error.code})`);
+          printLine(`${colour('red', 'refused')} line ${number}: ${escaped(error.message)} (${error.code})`);
       }
     }
   }

@@ -53,6 +53,16 @@ test('publish takes any line ending and joined files, and names a line that is n
   );
 });
 
+test('publish skips blank lines unless they are text, and still counts them', async (t) => {
+  const node = await startNode(t);
+  const input = '1\n\n \r\n{Bern}\n\n';
+  t.regex((await run(['publish', 'json', '-', '--node', node.url], { input })).stderr, /line 4 is not valid JSON/);
+  await run(['publish', 'text', '-', '--text', '--node', node.url], { input });
+  const dataOf = async (channel: string) => (await node.history(channel)).messages.map(({ data }) => data);
+  t.deepEqual(await dataOf('json'), [1, '{Bern}']);
+  t.deepEqual(await dataOf('text'), ['1', '', ' ', '{Bern}', '']);
+});
+
 testWithOpenssl(
   'commands trust --tls-ca, say when the API key is missing, and print the time that they revoke until',
   async (t) => {
