@@ -42,7 +42,7 @@ export function decoded(encoded: string, name: string): string {
 export function wholeNumber(query: URLSearchParams, name: string, max: number): number | undefined {
   const text = query.get(name);
   if (text === null) return undefined;
-  if (!/^\d{1,9}$/.test(text)) throw new HalodError('bad-request', `${name} must be a whole number`);
+  if (!/^\d+$/.test(text)) throw new HalodError('bad-request', `${name} must be a whole number`);
   return Math.min(Number(text), max);
 }
 

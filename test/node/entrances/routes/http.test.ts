@@ -204,6 +204,7 @@ test('history is read in pages, each from where the previous one ended', async (
   await post(node, '/v1/publish', { messages: [1, 2, 3, 4, 5].map((data) => ({ channel: 'c', data })) });
   const dataOf = (reply: Reply) => reply.body.messages.map((message: { data: unknown }) => message.data);
   t.deepEqual(dataOf(await call(node, '/v1/history/c?limit=2')), [4, 5], 'the newest by default');
+  t.deepEqual(dataOf(await call(node, '/v1/history/c?limit=1000000000')), [1, 2, 3, 4, 5]);
   const first = await call(node, '/v1/history/c?after=start&limit=2');
   t.deepEqual(dataOf(first), [1, 2]);
   const second = await call(node, `/v1/history/c?limit=2&after=${encodeURIComponent(first.body.position)}`);
