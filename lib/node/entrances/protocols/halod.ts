@@ -83,8 +83,6 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   readonly #framing: 'ws-json' | 'ws-msgpack';
   /** Null once the client is being identified. */
   #upgrade: Upgrade | null;
-  /** A client whose token is only late may try again, unlike one whose `connect` was not valid. */
-  #hasSentInvalid = false;
   #writerQueries = 0;
   /** Null until the client reads a pattern. */
   #patternReads: SocketReads | null = null;
@@ -95,11 +93,7 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
     this.#upgrade = upgrade;
     if (upgrade.isIdentified) this.#connect(upgrade, {});
     else if (this.context.authenticator.requiresTokens)
-      this.expectIdentity(() =>
-        this.closeWith(
-          new HalodError(this.#hasSentInvalid ? 'unauthorized' : 'timeout', `no token within ${LIMITS.handshakeMs} ms`),
-        ),
-      );
+      this.expectIdentity(() => this.closeWith(new HalodError('timeout', `no token within ${LIMITS.handshakeMs} ms`)));
   }
 
   get transport(): string {
@@ -127,7 +121,8 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
 
   onInvalidMessage(error: ErrorBody, ref: number | undefined, channel: string | undefined): void {
     this.context.stats.badFrames++;
-    this.#hasSentInvalid = true;
+    if (this.#upgrade !== null && this.context.authenticator.requiresTokens)
+      return this.closeWith(new HalodError('unauthorized', error.message));
     this.send({ type: 'error', ...(ref !== undefined && { ref }), ...(channel !== undefined && { channel }), error });
   }
 

@@ -65,6 +65,7 @@ test('a missing, forged, expired or malformed token is refused', async (t) => {
       what,
     );
     t.is(socket.of('connected').length, 0);
+    if (what === 'too long') t.regex((await socket.waitForClose()).reason, /token is longer/);
   }
   const late = new TestSocket(t, `${node.url}/v1/ws`);
   const tokenless = await new TestSocket(t, `${node.url}/v1/ws`).opened();
