@@ -15,6 +15,7 @@ const PORT_MAX = 32_000;
 /** After a kill, Kafka computes for 5 s and waits for its former session to expire. On a busy machine, that takes 30 s. */
 export const SERVER_START_TIMEOUT_MS = 180_000;
 const RETRY_DELAY_MS = 30;
+const RELEASE_TRIES_MAX = 100;
 const LOG_LINES_KEPT = 10;
 
 /** Returns the first of `count` consecutive free ports. */
@@ -39,7 +40,19 @@ export async function claimPort(port: number): Promise<boolean> {
   const server = createServer().listen(port, '127.0.0.1');
   const isFree = await listens(server);
   server.close();
-  return isFree;
+  return isFree && isReleased(port);
+}
+
+/**
+ * Waits until a port that this process has just closed can be used again. If another thread is starting a program, the child
+ * holds a copy of the socket until it calls exec.
+ */
+export async function isReleased(port: number): Promise<boolean> {
+  for (let tries = 0; tries < RELEASE_TRIES_MAX; tries++) {
+    if (!(await acceptsConnections(port))) return true;
+    await pause(RETRY_DELAY_MS);
+  }
+  return false;
 }
 
 function listens(socket: EventEmitter): Promise<boolean> {
@@ -108,6 +121,7 @@ export async function startServer(command: readonly string[], port: number): Pro
   void server.exited.then(() => started.delete(server));
   const deadline = performance.now() + SERVER_START_TIMEOUT_MS;
   while (!(await acceptsConnections(port))) {
+    await pause(RETRY_DELAY_MS);
     if (server.running() && performance.now() < deadline) continue;
     const outcome = server.running()
       ? `did not serve within ${SERVER_START_TIMEOUT_MS / 1_000} s`
@@ -118,12 +132,11 @@ export async function startServer(command: readonly string[], port: number): Pro
   return server;
 }
 
-/** Resolves with false only after `RETRY_DELAY_MS`, so that callers can try again at once. */
 async function acceptsConnections(port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1');
   const isUp = await once(socket, 'connect').then(
     () => true,
-    () => pause(RETRY_DELAY_MS, false),
+    () => false,
   );
   socket.destroy();
   return isUp;

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { ExecutionContext } from 'ava';
 import { z } from 'zod';
-import { freePort } from '../../bench/harness/servers.js';
+import { freePort, isReleased } from '../../bench/harness/servers.js';
 import { nodeCommand, startNodeProcess } from '../../lib/cli/start/processes.js';
 import { type CreateNodeOptions, createNode, createToken, HalodError } from '../../lib/index.js';
 import { emptyFolder } from '../compat/stored.js';
@@ -82,6 +82,7 @@ async function allowedAt(urls: readonly string[], path: string): Promise<string[
 
 /** Null if the start is refused because of its options. */
 async function allowedWith(start: Start, urls: readonly string[], path: string): Promise<string[] | null> {
+  await isReleased(Number(new URL(urls[0]!).port));
   const stop = await start().catch((error: Error & { code?: string }) => {
     if (error.code === 'bad-option') return null;
     throw error;
