@@ -1,4 +1,36 @@
-/** Tests for bugs of other projects, with the numbers from docs/design/membership.md. Number 26 is tested in test/core/cluster/table. */
+/**
+ * Tests for these bugs of other projects. The name of a test begins with the number of its bug. Number 26 is tested in
+ * test/core/cluster/table.
+ *
+ * 1. Old news about a node's previous process wins over its restart (memberlist 311, habitat 5581).
+ * 2. A late record revives a member that newer evidence had declared failed (al8n/memberlist 197).
+ * 3. A removed member is added again by a suspicion, or by a peer that removes later (atomix 962, chitchat 155, scylla
+ *    14991, CASSANDRA-21035).
+ * 4. Tombstones fill the digest (quickwit 6653, memberlist 253).
+ * 5. After a partition no node tries to reach failed members again (memberlist 222, ringpop-node 42, serf 605).
+ * 6. Two clusters formed at start-up never merge (actor-ts 1176).
+ * 7. A node that left cannot join again (memberlist 140, 217).
+ * 8. One name, two addresses (memberlist 157, consul 733).
+ * 9. A starved process declares others dead (consul 1212, serf 269, moleculer 891, Orleans 6153).
+ * 10. One sick node starts a storm (consul 5567, 5928).
+ * 11. Every node sends heartbeats to every other (moleculer 402, redis 3929).
+ * 12. Many failures cause unlimited frames and dials (valkey 2291, 2277).
+ * 13. Full comparisons that never converge (ringpop-node 143).
+ * 14. A problem of a helper counts against the target (ringpop-node 46).
+ * 15. Network paths that work in one direction only (Rapid (ATC 2018), cockroach 84289).
+ * 16. Messages to or from a former identity (foca 34, 35).
+ * 17. A new process has to wait until its predecessor times out (scalecube 132).
+ * 18. Generations rejected because they are too far apart (CASSANDRA-10969, scylla 5164).
+ * 19. Two generations of one node run at the same time (chitchat 94, 133).
+ * 20. Clusters of two behave differently (ringpop-node 169).
+ * 21. Every digest has an entry for every member (akka 23318, 29388).
+ * 22. A node that hears that it was declared failed stops (Orleans 3332, 7505).
+ * 23. Parts of one node use different views (pragmatica 445).
+ * 24. Acting on the old table after slots have moved (supabase/realtime 2035, riak_core 78).
+ * 25. Views diverge without being noticed (cadence 5672).
+ * 26. Both copies on one node (chord-grpc 155, hazelcast 4256).
+ * 27. A test that runs fewer nodes than its name says (memberlist, chitchat).
+ */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
