@@ -123,8 +123,8 @@ export interface PublishOptions {
   /** Removes the `key` within about three seconds after this user has stopped reading the channel on all devices. */
   readonly while?: 'connected' | undefined;
   /**
-   * If `true`, the publish fails with `exists` if the `key` already has a value. This is not a lock, because both sides
-   * of a network partition may succeed. Default: `false`.
+   * If `true`, the publish fails with `exists` if the `key` already has a value. A node that cannot know, as in a network
+   * partition, fails with `unavailable`. Default: `false`.
    */
   readonly ifAbsent?: boolean | undefined;
   /** Edits this user's earlier message with the given id. Subscribers receive the event `edited`. */

@@ -108,7 +108,7 @@ export type ClientMessage =
  * Why messages are missing.
  *
  * - `size`, `age`: retention has removed the messages.
- * - `overflow`: the subscriber is too slow.
+ * - `overflow`: too many messages have waited for the client's first `message` listener.
  * - `unknown`: no node knows the position.
  * - `lost`: the nodes that stored the messages are gone.
  * - `reset`: the subscriber has missed the clearing of the channel, or a deletion has arrived late. Load the history

@@ -10,8 +10,8 @@ export interface KeyFields {
   /** Removes the `key` when its sender no longer reads the channel. */
   readonly while?: 'connected';
   /**
-   * If `true`, the publish fails with `exists` if the `key` already has a value. This is not a lock, because both sides
-   * of a network partition may succeed. Default: `false`.
+   * If `true`, the publish fails with `exists` if the `key` already has a value. A node that cannot know, as in a network
+   * partition, fails with `unavailable`. Default: `false`.
    */
   readonly ifAbsent?: boolean;
   /** Edits the same sender's earlier message with the given id. */
