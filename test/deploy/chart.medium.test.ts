@@ -150,13 +150,13 @@ testWithHelm('stopping the chart keeps the volumes', async (t) => {
 
 testWithHelm('volumes and memory follow from the options, unless the values ask for other sizes', async (t) => {
   const { historyMemory, clientMemory, targetClients } = DEFAULTS;
-  const memory = Math.ceil(350 + (4 * historyMemory + clientMemory + 8_000 * targetClients) / MiB);
+  const memory = Math.ceil(350 + (4.5 * historyMemory + clientMemory + 8_000 * targetClients) / MiB);
   // earlier releases made volumes of 1Gi, and Kubernetes refuses an upgrade that changes the size
   t.is(await sizesWith(), `1Gi 2Gi ${memory}Mi`);
   for (const size of ['1GiB', '1g', '1024 Mi', '1073741824', '1.073 GB'])
-    t.is(await sizesWith(`options.history-memory=${size}`), '3Gi 5Gi 4779Mi', size);
-  t.is(await sizesWith('extraArgs={--history-memory,1GiB}'), '3Gi 5Gi 4779Mi');
-  t.is(await sizesWith('options.workers=2'), '2Gi 4Gi 3414Mi');
+    t.is(await sizesWith(`options.history-memory=${size}`), '3Gi 6Gi 5291Mi', size);
+  t.is(await sizesWith('extraArgs={--history-memory,1GiB}'), '3Gi 6Gi 5291Mi');
+  t.is(await sizesWith('options.workers=2'), '2Gi 4Gi 3670Mi');
   t.is(await sizesWith('persistence.size=10G', 'resources.limits.memory=1Gi'), '10G 1Gi 1Gi');
   t.is(await sizesWith('resources.requests.memory=3Gi'), '1Gi 3Gi 3Gi');
 });

@@ -55,7 +55,7 @@ autoscaling:
 podMonitor:
   enabled: false
 
-# Unless you set them here, the request and the limit for memory follow from the options: 1707Mi and 2Gi by default.
+# Unless you set them here, the request and the limit for memory follow from the options: 1835Mi and 2Gi by default.
 resources:
   requests: {cpu: 250m}
 podSecurityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}

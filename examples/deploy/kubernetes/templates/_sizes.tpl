@@ -37,7 +37,7 @@ a node takes over those of others. Clients count without TLS, which ends at the 
 {{- $buffers := include "halod.mebibytes" (list (include "halod.option" (list $args "client-memory")) 1024) }}
 {{- $clients := include "halod.mebibytes" (list (mul 8000 (include "halod.option" (list $args "target-clients"))) 1024) }}
 {{- $workers := include "halod.option" (list $args "workers") }}
-{{- $request := mul $workers (add 350 (mul 4 $history) $buffers $clients) }}
+{{- $request := mul $workers (add 350 (div (mul 9 $history) 2) $buffers $clients) }}
 {{- $resources := deepCopy (.Values.resources | default dict) }}
 {{- $requests := $resources.requests | default dict }}
 {{- $limits := $resources.limits | default dict }}
