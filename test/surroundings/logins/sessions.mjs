@@ -5,6 +5,7 @@ import Credentials from '@auth/core/providers/credentials';
 import { betterAuth } from 'better-auth';
 import { memoryAdapter } from 'better-auth/adapters/memory';
 import { getMigrations } from 'better-auth/db/migration';
+import { twoFactor } from 'better-auth/plugins';
 
 export { toNodeHandler } from 'better-auth/node';
 
@@ -30,9 +31,10 @@ export async function createTables(database) {
   await (await getMigrations({ database, logger: { disabled: true } })).runMigrations();
 }
 
-export function withBetterAuth() {
-  const database = memoryAdapter({ user: [], session: [], account: [], verification: [] });
-  const auth = createBetterAuth({ baseURL: SITE, database });
+export function withBetterAuth(options = {}) {
+  const database = memoryAdapter({ user: [], session: [], account: [], verification: [], twoFactor: [] });
+  const plugins = [twoFactor({ skipVerificationOnEnable: true })];
+  const auth = createBetterAuth({ baseURL: SITE, database, plugins, ...options });
   const logIn = (name) => {
     const body = { name, email: `${name}@example.com`, password: 'a long password' };
     return auth.api.signUpEmail({ body, asResponse: true });
