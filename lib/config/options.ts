@@ -196,7 +196,7 @@ export interface NodeOptions {
   readonly mutualTls: boolean;
   /** Origins of pages that may use the node, such as `https://*.example.com`. */
   readonly origins: readonly string[];
-  /** Start without secrets, and let anyone in whom no other option keeps out. */
+  /** Start without secrets, and admit every client and node that no other option refuses. */
   readonly insecure: boolean;
   /** Whether to serve the web console at `/console`. */
   readonly console: boolean;

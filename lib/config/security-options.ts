@@ -52,7 +52,7 @@ export const SECURITY_OPTIONS = [
     placeholder: 'PATTERN',
     kind: { type: 'flag-or-list', itemsMax: 256 },
     default: null,
-    help: 'let visitors without a login read these channels, or without a pattern all that your app allows; repeatable',
+    help: 'channels that visitors may read without a login; with no pattern, your app decides; repeatable',
     negativeHelp: 'refuse visitors without a warning, and also on an open node',
   }),
   option('usersMay', {
@@ -122,6 +122,6 @@ export const SECURITY_OPTIONS = [
   option('insecure', {
     kind: flag,
     default: false,
-    help: 'start without secrets, and let anyone in whom no other option keeps out',
+    help: 'start without secrets, and admit every client and node that no other option refuses',
   }),
 ];
