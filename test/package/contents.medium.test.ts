@@ -56,9 +56,7 @@ testWithHistory('the package has the whole manual and all examples, except those
   const missing = git('ls-files', 'docs', 'examples', ':!docs/site', ':!docs/openapi.json').filter(
     (path) =>
       !packed.includes(path) &&
-      !/^examples\/(?:client-page\/|demo\/|frameworks\/.*(?:-lock\.json|\.gitignore)$|deploy\/monitoring\/.*\.ts$)/.test(
-        path,
-      ),
+      !/^examples\/(?:demo\/|frameworks\/.*(?:-lock\.json|\.gitignore)$|deploy\/monitoring\/.*\.ts$)/.test(path),
   );
   t.deepEqual(missing, [], 'add them to "files" in package.json');
 });
