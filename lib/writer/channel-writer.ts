@@ -46,6 +46,8 @@ export class ChannelWriter {
   /** Invariant: chunks wait in at most one of these two, so they keep their order. */
   readonly #text = new Batcher<string>((texts) => this.#appendBatch(texts.join('')));
   readonly #bytes = new Batcher<Uint8Array>((parts) => this.#appendBatch(concat(parts)));
+  /** The first half of a surrogate pair that ended the last text. It waits for the second, because UTF-8 cannot encode it alone. */
+  #halfCharacter = '';
   #controller!: { error(reason: unknown): void };
   #timer: ReturnType<typeof setInterval> | undefined;
   #lastHeartbeat: Promise<void> = Promise.resolve();
@@ -72,7 +74,15 @@ export class ChannelWriter {
     await briefly(this.#sendHeartbeat());
   }
 
-  async write(chunk: unknown): Promise<void> {
+  write(chunk: unknown): Promise<void> {
+    if (typeof chunk !== 'string') return this.#write(chunk);
+    const text = this.#halfCharacter + chunk;
+    const end = /[\ud800-\udbff]/.test(text.slice(-1)) ? text.length - 1 : text.length;
+    this.#halfCharacter = text.slice(end);
+    return this.#write(text.slice(0, end));
+  }
+
+  async #write(chunk: unknown): Promise<void> {
     // the libraries of model providers yield these for an event without text, which must not delay the first word
     if (chunk === undefined || chunk === '') return;
     if (typeof chunk === 'string' && chunk.length <= FITTING_LENGTH_MAX) {
@@ -119,7 +129,7 @@ export class ChannelWriter {
       }
       const halves = halvesOf(chunk);
       if (halves === undefined) return this.#writeLarge(chunk);
-      for (const half of halves) if (!this.#isEnding) await this.write(half);
+      for (const half of halves) if (!this.#isEnding) await this.#write(half);
     }
   }
 
@@ -136,6 +146,7 @@ export class ChannelWriter {
 
   async close(): Promise<void> {
     this.#flush();
+    if (this.#halfCharacter) await this.#appendBatch(this.#halfCharacter);
     await Promise.all(this.#messages);
     await this.#end(null, true);
   }

@@ -92,6 +92,24 @@ for (const kind of ['node', 'publisher'] as const) {
     t.true(Buffer.concat(parts).equals(Buffer.concat(numbers.map((i) => Buffer.alloc(1_000, i)))));
   });
 
+  test(`${kind}: a character whose halves are in two chunks is stored whole`, async (t) => {
+    const { open, stored } = await setUp(t, kind);
+    const [high, low] = '😀'.split('');
+    const long = '😀'.repeat(40_000);
+    const writer = open('answer');
+    for (const chunk of [`a${high}`, low, high, '', { n: 1 }, `${low}${long}${high}`, low]) await writer.write(chunk);
+    await writer.close();
+    const texts = (await stored('answer')).filter((data) => typeof data === 'string');
+    t.true(texts.every((text) => text.isWellFormed()));
+    t.true(texts.join('') === `a😀😀${long}😀`);
+
+    const [closed, aborted] = [open('closed'), open('aborted')];
+    for (const each of [closed, aborted]) await each.write(`a${high}`);
+    await Promise.all([closed.close(), aborted.abort('quota')]);
+    t.deepEqual(await stored('closed'), ['a', high, null]);
+    t.deepEqual(await stored('aborted'), ['a', 'quota']);
+  });
+
   test(`${kind}: large text and bytes are split, but characters and objects are not`, async (t) => {
     const { open, stored } = await setUp(t, kind);
     const text = '😀'.repeat(40_001);
