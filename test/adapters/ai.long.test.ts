@@ -154,6 +154,30 @@ for (const [ending, status] of [
   });
 }
 
+for (const [name, first] of Object.entries({
+  'a data part': [{ type: 'data-city', data: 'Paris' }],
+  'several parts': [1, 2, 3].map((data) => ({ type: 'data-step' as const, data })),
+  metadata: [{ type: 'message-metadata', messageMetadata: { a: 1 } }],
+} satisfies Record<string, UIMessageChunk[]>)) {
+  test(`${name} before the model's stream: every tab shows one answer, with the id that the server saves`, async (t) => {
+    const saved: UIMessage[] = [];
+    const { openTab } = await setUp(t, () =>
+      createUIMessageStream({
+        execute({ writer }) {
+          for (const chunk of first) writer.write(chunk);
+          writer.merge(wholeAnswer());
+        },
+        onEnd: ({ responseMessage }) => void saved.push(responseMessage),
+      }),
+    );
+    const tab = openTab();
+    await tab.sendMessage({ text: 'Hi' });
+    const reloaded = openTab();
+    await until(() => reloaded.finished.length > 0);
+    for (const { messages } of [tab, reloaded]) t.deepEqual(messages.slice(1), saved);
+  });
+}
+
 test('only its user reads or stops an answer, and the server then saves the text so far', async (t) => {
   const saved: unknown[] = [];
   const { node, openTab, login, answers } = await setUp(t, (abortSignal) =>

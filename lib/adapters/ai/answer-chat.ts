@@ -127,12 +127,14 @@ function requestIn(body: unknown): ChatRequest & Pick<AnswerPrompt, 'message' | 
 /** Whether the SDK shows the assistant's message once it has this chunk. */
 function showsMessage(chunk: UIMessageChunk): boolean {
   if (chunk.type === 'start' || chunk.type === 'finish') return (chunk.messageMetadata ?? null) !== null;
-  return !/^(?:error|abort|.*-step)$/.test(chunk.type) && !('transient' in chunk && chunk.transient);
+  return (
+    !/^(?:error|abort|(?:start|finish|reset)-step)$/.test(chunk.type) && !('transient' in chunk && chunk.transient)
+  );
 }
 
 /**
  * Resolves with false if the answer is certainly incomplete. It reads to the end even after a stop, because that is when the
- * SDK calls the app's `onFinish`. A new message gets `newId` if the stream gives it none, or each tab would make up its own.
+ * SDK calls the app's `onFinish`. A new message has `newId` until the stream gives it one, or each tab would make up its own.
  */
 async function copy(
   chunks: ReadableStreamDefaultReader<UIMessageChunk>,

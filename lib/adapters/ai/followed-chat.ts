@@ -111,7 +111,7 @@ export class FollowedChat {
     this.#busy.add(busy);
     if (abortSignal?.aborted) end();
     abortSignal?.addEventListener('abort', end);
-    return chunksOf(opened, supplied?.occasion === 'over', end);
+    return chunksOf(opened, this.#chat, supplied?.occasion === 'over', end);
   }
 
   #mark(answer: string | undefined, isPartial: boolean): void {
@@ -256,13 +256,20 @@ export class FollowedChat {
 
 function chunksOf(
   opened: Promise<AnswerReader>,
+  chat: ChatPorts,
   hidesErrors: boolean,
   onEnd: () => void,
 ): ReadableStream<UIMessageChunk> {
+  let messageId: string | undefined;
   const pull = async (controller: ReadableStreamDefaultController<UIMessageChunk>): Promise<void> => {
     try {
-      const line = await (await opened).next();
+      const reader = await opened;
+      const line = await reader.next();
       if (line.type === 'halod-prompt') return await pull(controller);
+      if (line.type === 'start' && line.messageId) {
+        if (messageId === reader.answer) await rename(chat, messageId, line.messageId);
+        messageId = line.messageId;
+      }
       if (line.type === 'error' && hidesErrors) throw abortError();
       if (line.type !== 'halod-end') return controller.enqueue(line);
       controller.close();
@@ -273,6 +280,16 @@ function chunksOf(
   };
   // the stream has no queue, because an error would discard it
   return new ReadableStream({ pull, cancel: onEnd }, { highWaterMark: 0 });
+}
+
+/**
+ * A message has its answer's id until the stream gives it one, which is the id that the app saves. The SDK would take
+ * that id for a second message.
+ */
+async function rename(chat: ChatPorts, from: string, to: string): Promise<void> {
+  // the SDK applies the earlier chunks in microtasks
+  await new Promise((resolve) => setTimeout(resolve));
+  chat.setMessages(chat.messages().map((message) => (message.id === from ? { ...message, id: to } : message)));
 }
 
 /** Leaves out what the other tab has edited, regenerated or removed. */
