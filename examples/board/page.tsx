@@ -1,14 +1,16 @@
 /**
  * The page of the board. Each board is a channel with these keys:
  *
- *   note:ID             the text
- *   editor:ID           who edits the note; removed if that user leaves
+ *   note:ID:TURN        the text; only the highest turn counts
  *   like:ID:EMOJI:USER  a reaction
  *   seen:ID:USER        the text that the user saw last; other notes are unread
  *   cursor:USER         not stored, and a slow reader only gets the newest
+ *
+ * Each edit claims the next turn, and writes only to that key. A separate lock would not protect the text, because the
+ * writes of a user who was cut off arrive after the lock has passed on. Presence shows which tab still has its turn.
  */
 import { HalodProvider, useChannel, useChannelState, useMessages, usePresence } from 'halod/react';
-import { type CSSProperties, type PointerEvent, useEffect, useRef, useState } from 'react';
+import { type CSSProperties, type FocusEvent, type PointerEvent, useEffect, useRef, useState } from 'react';
 import { createRoot } from 'react-dom/client';
 
 const BOARDS = ['board:Launch', 'board:Ideas', 'board:Offsite'];
@@ -28,44 +30,87 @@ function textAt(key: string, state: State): string {
   return typeof value === 'string' ? value : '';
 }
 
+function notesIn(state: State): string[] {
+  return [...new Set(namesAfter('note:', state).map((name) => name.split(':')[0]!))];
+}
+
+/** The turns of a note, newest first. */
+function turnsOf(id: string, state: State): number[] {
+  return namesAfter(`note:${id}:`, state).map(Number).filter(Number.isSafeInteger).sort((a, b) => b - a);
+}
+
+function textOf(id: string, state: State, turn = turnsOf(id, state)[0]): string {
+  return textAt(`note:${id}:${turn}`, state);
+}
+
 function unreadIn(state: State): string[] {
-  return namesAfter('note:', state).filter((id) => textAt(`note:${id}`, state) !== textAt(`seen:${id}:${me}`, state));
+  return notesIn(state).filter((id) => textOf(id, state) !== textAt(`seen:${id}:${me}`, state));
 }
 
 function colorOf(name: string): CSSProperties {
   return { '--hue': [...name].reduce((hue, char) => (hue * 37 + char.charCodeAt(0)) % 360, 0) } as CSSProperties;
 }
 
+function useEditing(board: string, id: string) {
+  const { state, status, set, remove } = useChannelState(board);
+  const [draft, setDraft] = useState<{ turn: number; text: string }>();
+  const hasWon = useRef(Promise.resolve(false));
+  const saved = useRef<Promise<unknown>>(undefined);
+  const { members } = usePresence(board, { [id]: draft?.turn });
+  const turns = turnsOf(id, state);
+  const newest = turns[0] ?? 0;
+  const isEditing = draft !== undefined && draft.turn >= newest;
+  const turn = isEditing ? draft.turn : newest + 1;
+  const editor = members.find(({ states }) => states.some((tab) => tab[id] === newest))?.user;
+
+  // of two users who click at the same moment, one gets the turn
+  const claim = async () => {
+    try {
+      await set(`note:${id}:${turn}`, textOf(id, state), { ifAbsent: true });
+    } catch {
+      setDraft((current) => (current?.turn === turn ? undefined : current));
+      return false;
+    }
+    for (const old of turns) remove(`note:${id}:${old}`).catch(console.error);
+    return true;
+  };
+  const begin = () => {
+    if (isEditing) return;
+    setDraft({ turn, text: textOf(id, state) });
+    saved.current = hasWon.current = claim();
+  };
+  const change = (text: string) => {
+    begin();
+    setDraft({ turn, text });
+    saved.current = hasWon.current.then((won) => won && set(`note:${id}:${turn}`, text)).catch(alert);
+  };
+  const finish = async ({ target }: FocusEvent) => {
+    await saved.current;
+    if (!target.matches(':focus')) setDraft(undefined);
+  };
+  const isTaken = editor !== undefined && editor !== me;
+  const disabled = !isEditing && (isTaken || status !== 'connected');
+  return { editor, text: isEditing ? draft.text : textOf(id, state), disabled, begin, change, finish };
+}
+
 function Note({ board, id }: { board: string; id: string }) {
   const { state, set, remove } = useChannelState(board);
-  const [draft, setDraft] = useState<string>();
-  const isMine = useRef(Promise.resolve(false));
-  const editor = textAt(`editor:${id}`, state);
-  const isTaken = editor !== '' && editor !== me;
-
-  // of two users who click at the same moment, the owner of the channel lets one in
-  const begin = () => {
-    isMine.current = set(`editor:${id}`, me, { while: 'connected', ifAbsent: editor !== me }).then(Boolean, () => false);
-  };
-  const change = async (text: string) => {
-    setDraft(text);
-    if (await isMine.current) await set(`note:${id}`, text);
-  };
-  const finish = async () => {
-    if (await isMine.current) await remove(`editor:${id}`);
-    setDraft((current) => (current === draft ? undefined : current));
-  };
+  const { editor, text, disabled, begin, change, finish } = useEditing(board, id);
+  // an old turn was removed when the next one began, so its key can only have come back with a late write
+  const [newest, ...older] = turnsOf(id, state).map((turn) => textOf(id, state, turn));
+  const late = older.find((each) => each !== newest);
   return (
     <article style={colorOf(id)}>
       <textarea
         placeholder="Write something"
-        value={(isTaken ? undefined : draft) ?? textAt(`note:${id}`, state)}
-        disabled={isTaken}
+        value={text}
+        disabled={disabled}
         onFocus={begin}
         onChange={(event) => change(event.target.value)}
         onBlur={finish}
       />
       {editor && <mark style={colorOf(editor)}>{editor} is editing</mark>}
+      {late && <small role="alert">Arrived too late: {late}</small>}
       {EMOJIS.map((emoji) => {
         const fans = namesAfter(`like:${id}:${emoji}:`, state);
         const key = `like:${id}:${emoji}:${me}`;
@@ -100,7 +145,7 @@ function Board({ board }: { board: string }) {
   const { publish } = useChannel(board);
   useEffect(() => {
     // after a pause, so that not each letter that someone types is confirmed
-    const markAsSeen = (id: string) => set(`seen:${id}:${me}`, textAt(`note:${id}`, state));
+    const markAsSeen = (id: string) => set(`seen:${id}:${me}`, textOf(id, state));
     const timer = setTimeout(() => unreadIn(state).forEach(markAsSeen), 300);
     return () => clearTimeout(timer);
   }, [state, set]);
@@ -110,10 +155,10 @@ function Board({ board }: { board: string }) {
   };
   return (
     <main onPointerMove={point}>
-      {namesAfter('note:', state).map((id) => (
+      {notesIn(state).map((id) => (
         <Note key={id} board={board} id={id} />
       ))}
-      <button type="button" onClick={() => set(`note:${Date.now()}-${Math.random().toString(36).slice(2)}`, '')}>
+      <button type="button" onClick={() => set(`note:${Date.now()}-${Math.random().toString(36).slice(2)}:0`, '')}>
         + New note
       </button>
       <Cursors board={board} />
