@@ -1,5 +1,6 @@
 /** The page, which server.ts bundles and serves. The types of all data come from channels.ts. */
 import { HalodProvider, useChannel, useChannelState, useStream } from 'halod/react';
+import { useRef } from 'react';
 import { createRoot } from 'react-dom/client';
 
 function Answer({ stream }: { stream: string | null }) {
@@ -17,15 +18,24 @@ function Answer({ stream }: { stream: string | null }) {
 function Chat({ user }: { user: string }) {
   const { messages, publish, status, reason } = useChannel(`questions:${user}`, { last: 20 });
   const replies = useChannelState(`replies:${user}`).state;
+  const log = useRef<HTMLDivElement>(null);
+  const ask = (form: FormData) => {
+    publish({ text: String(form.get('text')) }).catch(alert);
+    log.current!.scrollTop = 0; // in a reversed column, this is the end
+  };
   return (
     <>
-      {messages.map(({ id, data }) => (
-        <article key={id}>
-          <p className="question">{data.text}</p>
-          <Answer stream={replies.get(id)?.stream ?? null} />
-        </article>
-      ))}
-      <form action={(form) => void publish({ text: String(form.get('text')) }).catch(alert)}>
+      <div className="log" ref={log}>
+        <div>
+          {messages.map(({ id, data }) => (
+            <article key={id}>
+              <p className="question">{data.text}</p>
+              <Answer stream={replies.get(id)?.stream ?? null} />
+            </article>
+          ))}
+        </div>
+      </div>
+      <form action={ask}>
         <input name="text" aria-label="Question" placeholder="Count to 300" required />
         <button type="submit">Ask</button>
       </form>

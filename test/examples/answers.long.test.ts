@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
-import { launch, newPage } from '../console/chromium.js';
+import { launch, newPage, offScreen } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { within } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
@@ -25,7 +25,7 @@ async function startWorker(t: ExecutionContext, instances: readonly Instance[]):
 
 /** Each page has cookies of its own, like another device. */
 async function login(browser: Browser, { port }: Instance, user: string): Promise<Page> {
-  const page = await newPage(browser);
+  const page = await newPage(browser, { viewport: { width: 390, height: 400 } });
   await page.goto(`http://127.0.0.1:${port}`);
   await page.getByLabel('Name').fill(user);
   await page.keyboard.press('Enter');
@@ -89,8 +89,12 @@ testWithChromium(
     successor.kill('SIGKILL');
     await laptop.getByRole('button', { name: 'Stop' }).click();
     await startWorker(t, instances);
+    await laptop.locator('.question').first().scrollIntoViewIfNeeded();
     await ask(laptop, 'Count to 5');
-    await answerTo(laptop, 'Count to 5', 'done');
+    for (const page of [laptop, phone]) {
+      await answerTo(page, 'Count to 5', 'done');
+      t.deepEqual(await offScreen(page, 'article:last-of-type, form'), [], 'the new answer is in sight');
+    }
     t.truthy(await answerTo(laptop, frozen, 'stopped'), 'a stop after the death of the worker holds for the next one');
 
     const other = await login(browser, instances[1]!, 'bob');
