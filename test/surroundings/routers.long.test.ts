@@ -81,7 +81,9 @@ const TRPC_LINKS = {
 const trpcReader = (link: string, input = {}): string => `${link}
   window.fromTrpc = [];
   trpc.onMessage.subscribe(${JSON.stringify(input)}, {
-    onData: ({ data }) => data.type === 'subscribed' ? (window.hasTrpc = true) : fromTrpc.push(data.data ?? data.type),
+    onData: ({ data }) => data.type === 'subscribed' ? (window.hasTrpc = true) : fromTrpc.push(data.type === 'message' ? data.data : data.type),
+    onComplete: () => (window.ending = 'complete'),
+    onError: ({ message }) => (window.ending = message),
   });`;
 
 test('EventSource and tRPC miss and repeat nothing while one of three servers is killed and the others are replaced', async (t) => {
@@ -135,6 +137,29 @@ test("tRPC's client continues behind a gap with both links, and 1,000 readers le
 
   await comeAndGo(`${server.url}/trpc/onMessage?input={}`, (count) => untilSubscribed(server, count));
 });
+
+for (const [end, ending] of [
+  [true, 'complete'],
+  ['error', 'no credit'],
+] as const)
+  test(`tRPC's client gets edits, deletions, a long history and the channel's end: ${ending}`, async (t) => {
+    const server = await startServer(t, []);
+    const { position } = (await post(server, '/publish', { id: 'first', data: 0 })).body;
+    const numbers = Array.from({ length: 100 }, (_, i) => i + 1);
+    for (const data of numbers) await post(server, '/publish', { id: `${data}`, data });
+    const pages: Page[] = [];
+    for (const link of Object.values(TRPC_LINKS))
+      pages.push(await openWith(t, server.url, trpcReader(link, { lastEventId: position })));
+    const allWaitFor = (condition: string) => Promise.all(pages.map((page) => page.waitForFunction(condition)));
+    await allWaitFor('fromTrpc.includes(100)');
+
+    await post(server, '/publish', { replaces: '1', data: 'one' });
+    await post(server, '/delete', { id: '2' });
+    await post(server, '/publish', { end, data: end === true ? null : ending });
+    await allWaitFor('window.ending');
+    for (const page of pages)
+      t.deepEqual(await page.evaluate('[fromTrpc, ending]'), [[...numbers, 'edited', 'deleted'], ending]);
+  });
 
 test("tRPC's wsLink misses and repeats nothing if its server goes on for a while after the node has closed", async (t) => {
   const first = await startServer(t, []);
