@@ -53,8 +53,7 @@ function tokensOf(prompt: string): ReadableStream<string> {
   const request = new AbortController();
   return new ReadableStream({
     async start(tokens) {
-      for await (const part of streamText({ model, prompt, abortSignal: request.signal }).fullStream) {
-        // readers get the error's text, and a provider's may name your account
+      for await (const part of streamText({ model, prompt, abortSignal: request.signal }).stream) {
         if (part.type === 'error') throw new Error('the model has failed', { cause: part.error });
         const isCut =
           part.type === 'finish' &&

@@ -5,7 +5,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { convertToModelMessages, stepCountIs, streamText } from 'ai';
+import { convertToModelMessages, isStepCount, streamText, toUIMessageStream } from 'ai';
 import cookieSession from 'cookie-session';
 import { build } from 'esbuild';
 import express from 'express';
@@ -27,9 +27,9 @@ app.get('/', (req, res) => {
 app.post('/api/chat', async (req, res) => {
   const user = req.session!['user'];
   if (!user) return void res.sendStatus(401);
-  const call = { model, tools, messages: await convertToModelMessages(req.body.messages), stopWhen: stepCountIs(5) };
-  const generate = (abortSignal: AbortSignal) => streamText({ ...call, abortSignal }).toUIMessageStream();
-  await answerChat(node, { user, body: req.body }, generate);
+  const call = { model, tools, messages: await convertToModelMessages(req.body.messages), stopWhen: isStepCount(5) };
+  const ask = (abortSignal: AbortSignal) => streamText({ ...call, abortSignal }).stream;
+  await answerChat(node, { user, body: req.body }, (signal) => toUIMessageStream({ stream: ask(signal), tools }));
   res.end();
 });
 

@@ -15,13 +15,21 @@ import { pack } from '../package/packed.js';
 import { CHROMIUM } from '../programs.js';
 import { type Instance, startServers } from './instances.js';
 
+/** The example is written for version 7. The manual says how its server differs with version 6. */
+const forVersion6 = (server: string): string =>
+  server
+    .replace(', toUIMessageStream }', ' }')
+    .replaceAll('isStepCount', 'stepCountIs')
+    .replace('}).stream', '})')
+    .replace('toUIMessageStream({ stream: ask(signal), tools })', 'ask(signal).toUIMessageStream()');
+
 const SDKS = [
-  { major: 6, modules: join(ROOT, 'test/surroundings/ai-6/node_modules') },
-  { major: 7, modules: join(ROOT, 'node_modules') },
+  { major: 6, modules: join(ROOT, 'test/surroundings/ai-6/node_modules'), adapt: forVersion6 },
+  { major: 7, modules: join(ROOT, 'node_modules'), adapt: (server: string) => server },
 ];
 
 /** Unpacks halod beside the example, links all other packages, and returns the path of the server. */
-async function installExample(t: ExecutionContext, sdkModules: string): Promise<string> {
+async function installExample(t: ExecutionContext, sdkModules: string, adapt: typeof forVersion6): Promise<string> {
   const { folder, packed } = await pack(t);
   const modules = join(folder, 'node_modules');
   await mkdir(join(modules, 'halod'), { recursive: true });
@@ -38,7 +46,9 @@ async function installExample(t: ExecutionContext, sdkModules: string): Promise<
   }
   await cp(join(ROOT, 'dist/examples/use-chat'), folder, { recursive: true });
   await writeFile(join(folder, 'package.json'), '{"type":"module"}');
-  return join(folder, 'server.js');
+  const server = join(folder, 'server.js');
+  await writeFile(server, adapt(await readFile(server, 'utf8')));
+  return server;
 }
 
 async function openTab(user: BrowserContext, { port }: Instance): Promise<Page> {
@@ -69,15 +79,16 @@ const countTo = (length: number): string => Array.from({ length }, (_, i) => `${
 const lastNumberOf = (text: string): number => Number(text.trim().split(' ').at(-1));
 const usedTool = (name: string, length: number): string => `I need a tool. [tool-${name}: ${length} characters] `;
 
-for (const { major, modules } of SDKS) {
+for (const { major, modules, adapt } of SDKS) {
   testsThatNeed(CHROMIUM && existsSync(modules), 'install Chromium, and run npm ci --prefix test/surroundings/ai-6')(
     `ai ${major}: two tabs share a chat through tools, a reload, a stop and the death of a server`,
     async (t) => {
       t.timeout(600_000);
-      const [first, second] = (await startServers(t, [process.execPath, await installExample(t, modules)], 2)) as [
-        Instance,
-        Instance,
-      ];
+      const [first, second] = (await startServers(
+        t,
+        [process.execPath, await installExample(t, modules, adapt)],
+        2,
+      )) as [Instance, Instance];
       const modelLog: string[] = [];
       for (const { process } of [first, second])
         createInterface(process.stdout!).on('line', (line) => modelLog.push(line));

@@ -107,6 +107,11 @@ const SITUATIONS: Record<string, Situation> = {
     shows: 'ready: hi, data-note Own',
     differs: 'resuming',
   },
+  'data before `start`': {
+    stream: sends({ type: 'data-note', data: 1 }, { ...START, messageId: 'own' }, ...TEXT, { type: 'finish' }),
+    shows: 'ready: hi, data-note Own',
+    differs: 'resuming',
+  },
   'only transient data': {
     stream: sends(START, { type: 'data-note', data: 1, transient: true }),
     shows: 'ready: hi',
@@ -202,7 +207,9 @@ for (const major of [6, 7] as const) {
       sdk.ai.streamText({ ...options, maxOutputTokens: 100, onError() {} });
     for (const path of ['docs/streams.md', 'examples/answers/worker.ts']) {
       const [recipe] = /^function tokensOf.*?^}/ms.exec(await readFile(join(ROOT, path), 'utf8'))!;
-      const { code } = await transform(recipe, { loader: 'ts' });
+      const { code } = await transform(major === 6 ? recipe.replace('.stream', '.fullStream') : recipe, {
+        loader: 'ts',
+      });
       const run = new Function('streamText', 'model', 'prompt', `${code}; return ${/tokensOf\(.*?\)/.exec(code)![0]}`);
       for (const provider of Object.keys(sdk.providers)) {
         const read = (prompt: string): Promise<string> => text(run(streamText, modelOf(provider), prompt));
