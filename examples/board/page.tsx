@@ -82,7 +82,7 @@ function useEditing(board: string, id: string) {
   const change = (text: string) => {
     begin();
     setDraft({ turn, text });
-    saved.current = hasWon.current.then((won) => won && set(`note:${id}:${turn}`, text)).catch(alert);
+    saved.current = hasWon.current.then(async (won) => won && set(`note:${id}:${turn}`, text)).catch(alert);
   };
   const finish = async ({ target }: FocusEvent) => {
     await saved.current;
