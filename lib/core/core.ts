@@ -63,6 +63,7 @@ export class Core {
   readonly sessionMoves: Parts['sessionMoves'];
   readonly balance: Parts['balance'];
   readonly permissions: Parts['permissions'];
+  readonly absentMembers: Pick<Parts['absentMembers'], 'mayHaveStoppedLast'>;
   /** Lets the host save revocations, and restore them before `start`. New ones go through `revoke`. */
   readonly revocations: Pick<Revocations, 'isKicked' | 'refreshedAt' | 'all' | 'merge' | 'lockedOutUntil'>;
   readonly #ports: NodePorts;
@@ -136,6 +137,7 @@ export class Core {
     this.sessionMoves = parts.sessionMoves;
     this.balance = parts.balance;
     this.permissions = parts.permissions;
+    this.absentMembers = parts.absentMembers;
     this.revocations = parts.revocations;
   }
 
@@ -556,8 +558,14 @@ export class Core {
   /** Joining nodes are not in the table, but they affect how many copies a publish needs and whether it can get them. */
   #haveJoinersChanged(): boolean {
     const members = this.membership.members();
-    if (this.#parts.memberMemory.clusterSize(members) !== this.#clusterSize) return true;
+    if (this.#newClusterSize() !== this.#clusterSize) return true;
     return members.some((m) => !isLive(m) && m.id !== this.id && this.#liveMembers.includes(m.id));
+  }
+
+  /** A stop of all nodes does not make the cluster smaller. Otherwise the last node would acknowledge writes alone. */
+  #newClusterSize(): number {
+    const size = this.#parts.memberMemory.clusterSize(this.membership.members());
+    return this.#parts.lifecycle.isStoppingWithAll ? Math.max(size, this.#clusterSize) : size;
   }
 
   #onPlanChange(now: number): void {
@@ -574,7 +582,7 @@ export class Core {
     // a member that this node has only heard of may not exist, so it does not count as live
     const members = this.membership.members().filter((m) => isLive(m) && m.met);
     const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
-    this.#clusterSize = this.#parts.memberMemory.clusterSize(this.membership.members());
+    this.#clusterSize = this.#newClusterSize();
     this.channels.setTable(table, live, now, this.#clusterSize);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered

@@ -99,6 +99,11 @@ export class Lifecycle {
     this.#parts.membership.setState('draining', now);
   }
 
+  /** This node and all others are leaving. False while the app has work left, which could not publish again after a refusal. */
+  get isStoppingWithAll(): boolean {
+    return this.state === 'draining' && !this.#hasSuccessor() && !this.#parts.ports.isAppBusy?.();
+  }
+
   #step(now: number): void {
     if (this.state === 'joining') {
       if (this.#hasAnnouncedAlive) this.#awaitAdoption(now);

@@ -49,12 +49,12 @@ export async function survey(target: NodeTarget & { readonly partial?: true }): 
   );
   const reached = results.filter((result) => 'view' in result);
   const missing = results.filter((result) => 'reason' in result);
-  // former members that failed together, and may have held every copy of a message
   const lost = new Map(reached.flatMap(({ source }) => source.lost).map((node) => [node.id, node]));
   const whyIncomplete =
-    lost.size > 0 ? 'the cluster has lost nodes for good' : findIncompleteness(cluster, reached, missing);
+    lost.size > 0 ? 'some may be only on nodes that are gone' : findIncompleteness(cluster, reached, missing);
   const isSettled = members.every(({ state }) => state === 'alive' || state === 'failed');
-  return { cluster, reached, lacks: [...missing, ...lost.values()], whyIncomplete, isSettled };
+  const lacks = [...missing.filter(({ id }) => !lost.has(id)), ...lost.values()];
+  return { cluster, reached, lacks, whyIncomplete, isSettled };
 }
 
 /** Tries each URL, and checks the id in the answer, because a load balancer may lead to another node. */

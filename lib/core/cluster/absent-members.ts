@@ -98,6 +98,11 @@ export class AbsentMembers {
     return this.#absences.has(id);
   }
 
+  /** The absent members that may have acknowledged writes alone, at the end of a stop of all nodes. */
+  get mayHaveStoppedLast(): MemberRecord[] {
+    return this.#holders.flatMap((absence) => (absence.mayHaveStoppedLast ? absence.record : []));
+  }
+
   /** Whether the member may be running as the other half of a pair. Its absence is then not repaired, which is how joiners know. */
   mayBeOtherHalf(id: NodeId): boolean {
     const absence = this.#absences.get(id);

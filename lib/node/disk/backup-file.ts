@@ -24,7 +24,7 @@ export interface BackupSource {
   readonly isHandingOver: boolean;
   /** Whether the node accepts publishes while fewer than `acks` nodes are up. */
   readonly whenShort: StorageOptions['whenShort'];
-  /** Former members that failed together, in numbers large enough to have held every copy of a message. */
+  /** Absent nodes that may hold the only copies of a message, because they failed together or stopped last. */
   readonly lost: readonly LackingNode[];
   /** The records that follow are an inventory (backup-slots.ts), and no history. */
   readonly isInventory?: true;

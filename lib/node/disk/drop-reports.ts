@@ -7,7 +7,7 @@ export function describeShortening(dropped: readonly Dropped[], isCertain: boole
   const total = dropped.reduce((sum, { messages }) => sum + messages, 0);
   const causes = dropped.map(describeCause).join(', ');
   if (isCertain) return `retention is shorter now, so this node drops ${total} stored messages: ${causes}`;
-  return `this node leaves out ${total} messages of its files: ${causes}. They may have been removed already, because its directory did not say which limits applied before`;
+  return `this node leaves out ${total} messages of its files: ${causes}. They may have been removed already, because its directory did not say which limits applied before. After a restore, restore again, and start with the options that halod restore prints`;
 }
 
 function describeCause({ limit, isOfRule, messages }: Dropped): string {

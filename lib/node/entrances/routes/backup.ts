@@ -15,6 +15,7 @@ import { nextSlice } from '../../process/scheduler.js';
 
 /** Nodes that fail within this time of each other may have left the cluster no time to copy what they had. */
 const FAILED_TOGETHER_MS = 60_000;
+const STOPPED_LAST = 'has not returned since all nodes stopped, and may have acknowledged the last messages alone';
 
 export interface BackupContext {
   readonly core: Core;
@@ -32,7 +33,8 @@ export async function sendBackup(
   const includes = slots === undefined ? undefined : decodeSlots(slots);
   if (includes === null) throw new HalodError('bad-request', `${SLOTS_HEADER} is not a valid set of slots`);
   const { id } = core.channels.copies.self;
-  const lost = lostNodes(core, options.copies);
+  const stoppedLast = core.absentMembers.mayHaveStoppedLast.map(({ id, url }) => ({ id, url, reason: STOPPED_LAST }));
+  const lost = [...lostNodes(core, options.copies), ...stoppedLast];
   const source = { id, isHandingOver: isHandingOver(core), whenShort: options.whenShort, lost };
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' });
   response.write(frameOf(sourceHeaderOf(options, isInventory ? { ...source, isInventory } : source)));

@@ -1,4 +1,4 @@
-/** All nodes are stopped together, but one runs longer than the others, and acknowledges writes alone. */
+/** All nodes are stopped together, but one runs longer than the others. While its app is busy, it acknowledges writes alone. */
 
 import test from 'ava';
 import { TestCluster, type TestNode } from '../../cluster.js';
@@ -98,6 +98,33 @@ for (const count of [1, 2])
     cluster.run(1_000);
     t.deepEqual(claimSeats(cluster, nodes[0]!, 'bob'), ['won']);
   });
+
+for (const count of [3, 5])
+  test(`no write is acknowledged alone while ${count} nodes without work of an app stop, one shortly after the other`, (t) => {
+    const cluster = clusterOf(count);
+    const last = cluster.nodes.at(-1)!;
+    const sent = [];
+    for (let step = 0; step < 100; step++) {
+      if (step === 10) for (const node of cluster.nodes.slice(0, -1)) node.core.drain(cluster.now);
+      if (step === 15) last.core.drain(cluster.now);
+      if (last.core.state !== 'left') sent.push(...SEATS.map((seat) => cluster.publish(last, seat, `${step}`)));
+      cluster.run(20);
+    }
+    const copies = sent.flatMap(({ result }) => (result?.ok ? result.copies : []));
+    t.is(Math.min(...copies), 2);
+  });
+
+test('the nodes that return first name the one that may have stopped last, until it is back', (t) => {
+  const cluster = clusterOf(3);
+  const last = cluster.nodes[2]!;
+  stopAll(cluster, last);
+  const early = cluster.nodes.slice(0, 2).map((node) => cluster.restart(node));
+  awaitServing(cluster, early, 11_000);
+  const named = () => early[0]!.core.absentMembers.mayHaveStoppedLast.map(({ id }) => id);
+  t.deepEqual(named(), [last.core.id]);
+  cluster.restart(last);
+  cluster.runUntil(() => named().length === 0, 20_000);
+});
 
 test('the last of three nodes to stop serves at once, because it has all the history', (t) => {
   const cluster = clusterOf(3);
