@@ -1,5 +1,6 @@
 /** The option `handleSignals`: what a signal means for one node and for its app's server. */
 import type { EventEmitter } from 'node:events';
+import type { NodeState } from '../../../core/host/ports.js';
 import { StandInServer } from '../../app/stand-in-server.js';
 import type { AppServer } from '../../entrances/server/embedding.js';
 import { delayCloseEvent } from '../../entrances/server/intercept.js';
@@ -11,6 +12,12 @@ import { waitWhile } from './wait.js';
 
 /** Under steady traffic, requests arrive until the time is up. The last of them still gets this long. */
 const LATE_REQUEST_MS = 2_000;
+/** An app whose server still listens this long after the handover is taken to ignore the signal. */
+const STILL_SERVING_MS = 30_000;
+const STILL_SERVING =
+  'the node has stopped after a signal, but its server still listens; if your app does not stop on SIGTERM and SIGINT, set `handleSignals: false`';
+const EARLY_EXIT =
+  'halod: the process exits during the handover, so the other nodes see a crash; in your signal handler, exit in the callback of server.close, or await node.close() first';
 
 /**
  * Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. It resolves when an
@@ -20,7 +27,7 @@ export type ShutDown = (workMs: number, requests: WorkInProgress) => Promise<voi
 
 /** Returns a function that undoes it, which also happens when the node has closed. */
 export function shutDownOnSignals(
-  node: EventEmitter<NodeEvents> & { close(): Promise<void> },
+  node: EventEmitter<NodeEvents> & { readonly state: NodeState; close(): Promise<void> },
   shutDown: ShutDown,
   server: AppServer | undefined,
   workMs: number,
@@ -28,6 +35,14 @@ export function shutDownOnSignals(
   const requests = new AppRequests(server);
   let servers: readonly AppServer[] = [];
   let deadline = 0;
+  const warnIfDraining = (): void => {
+    // an exiting process no longer delivers warnings
+    if (node.state === 'draining') console.error(EARLY_EXIT);
+  };
+  const warnIfServing = (): void => {
+    if (!servers.some(({ listening }) => listening)) return;
+    if (!node.emit('warning', STILL_SERVING, false)) process.emitWarning(STILL_SERVING, 'HalodWarning');
+  };
   const stopWatching = watchSignals({
     handOver: async () => {
       deadline = performance.now() + workMs;
@@ -36,7 +51,10 @@ export function shutDownOnSignals(
       const handedOver = shutDown(workMs, requests);
       // many apps exit as soon as their server has closed
       for (const each of servers) delayCloseEvent(each, handedOver);
+      process.once('exit', warnIfDraining);
       await handedOver;
+      process.off('exit', warnIfDraining);
+      setTimeout(warnIfServing, STILL_SERVING_MS).unref();
       // lets the process end even if the app's handler leaves the server open
       for (const each of servers) each.unref();
     },

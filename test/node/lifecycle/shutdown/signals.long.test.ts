@@ -72,17 +72,18 @@ for (const [handler, code] of [
       t.true(hasMember(peer, 'left'));
       t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
       t.is((await peer.history('farewells')).messages.length, handler.startsWith('publishes') ? 3 : 0);
-      t.notRegex(app.stderr(), /HalodWarning/);
+      t.notRegex(app.stderr(), /HalodWarning|during the handover/);
     });
   }
 }
 
-test("the app's listeners stay as they are, and one that exits at once loses nothing", async (t) => {
+test("the app's listeners stay as they are, and one that exits at once loses nothing, and learns how to wait", async (t) => {
   const app = await startApp(t, 'exits at once');
   const peer = await startNode(t, { ...OPTIONS, seeds: [app.url] });
   await (await beginRequest(app.url))();
   app.child.kill('SIGTERM');
   t.is(await app.exitCode(), 7, app.stderr());
+  t.regex(app.stderr(), /exits during the handover.* await node\.close\(\)/);
   t.like((await peer.history('notes')).messages, [{ data: 'note' }]);
 });
 
@@ -98,6 +99,7 @@ for (const [handler, farewells] of [
     await (await beginRequest(app.url))();
     app.child.kill('SIGTERM');
     t.is(await app.exitCode(), farewells === 3 ? 0 : 7, app.stderr());
+    t.notRegex(app.stderr(), /during the handover/);
     const next = await startNode(t, { ...OPTIONS, data });
     t.like((await next.history('notes')).messages, [{ data: 'note' }]);
     t.is((await next.history('farewells')).messages.length, farewells);
