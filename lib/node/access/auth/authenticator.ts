@@ -205,7 +205,10 @@ export class Authenticator {
     this.#ports.stats.refusedTokens++;
     if (bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer))
       return new HalodError('unauthorized', `${NO_LOGIN}; if an API key was sent, it is wrong`);
-    if (token + bearer !== '') return new HalodError('unauthorized', `${NO_LOGIN}, and the token identifies no user`);
+    if (token + bearer !== '') {
+      const hint = this.#needsLogin ? '' : '; a visitor must send no token';
+      return new HalodError('unauthorized', `${NO_LOGIN}, and the token identifies no user${hint}`);
+    }
     const needed = this.#keys.isEmpty ? NO_LOGIN : 'a login or the API key is required';
     const message = this.#namesVisitorRule ? `${needed}; ${HOW_TO_ADMIT}` : needed;
     if (this.#namesVisitorRule && !this.#hasWarnedOfVisitor) {

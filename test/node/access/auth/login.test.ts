@@ -85,7 +85,10 @@ for (const transport of TRANSPORTS) {
 
     await until(() => laptop.client.state.state === 'closed' && phone.received.includes('after'), 'both pages');
     t.like(laptop.client.state, {
-      error: { code: 'unauthorized', message: 'a login is required, and the token identifies no user' },
+      error: {
+        code: 'unauthorized',
+        message: 'a login is required, and the token identifies no user; a visitor must send no token',
+      },
     });
     t.deepEqual([laptop.received, phone.states], [['before'], []]);
   });
