@@ -45,7 +45,7 @@ test('nodes that start together in one home share a private secret, which others
   if (process.platform !== 'win32') t.is((await stat(join(home, '.halod-secret'))).mode & 0o777, 0o600);
 
   const joinFrom = (HOME: string) => startWith(t, devCommand(['--port', '0', ...seeds]), { HOME, USERPROFILE: HOME });
-  await t.throwsAsync(joinFrom(otherHome), { message: /one user on one machine/ });
+  await t.throwsAsync(joinFrom(otherHome), { message: /one user on one machine, .*1\.0\.0 only with --insecure/ });
   await writeFile(join(otherHome, '.halod-secret'), '');
   await t.throwsAsync(joinFrom(otherHome), { message: /is damaged|one user on one machine/ });
 });

@@ -139,7 +139,8 @@ export function localNode(
     acks,
     table: TABLE_VERSION,
   };
-  return { identity, settings, url, secrets, isEncrypted: clusterSecret.length > 0 };
+  const usesHomeSecret = clusterSecret.length + options.apiKey.length === 0 && !options.insecure;
+  return { identity, settings, url, secrets, isEncrypted: clusterSecret.length > 0, usesHomeSecret };
 }
 
 /** The secrets for the handshake, one for each pair of a cluster secret and an API key. A dialer tries them in this order. */

@@ -35,6 +35,8 @@ export interface LocalNode {
   readonly secrets: readonly Uint8Array[];
   /** Whether frames are encrypted after the handshake too. True if there is a cluster secret. */
   readonly isEncrypted: boolean;
+  /** The node proves only the secret in its user's home, because its options give it none. */
+  readonly usesHomeSecret?: boolean;
 }
 
 export interface LinkPeer extends Introduction {
@@ -173,8 +175,5 @@ function open(cipher: LinkCipher, bytes: Uint8Array): Uint8Array {
 }
 
 function wrongSecret(): HandshakeError {
-  return new HandshakeError(
-    'secret',
-    'both nodes need the same cluster secret, API key and --cluster; with no secret, one user on one machine',
-  );
+  return new HandshakeError('secret', 'both nodes need the same cluster secret, API key and --cluster');
 }

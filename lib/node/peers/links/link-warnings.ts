@@ -15,6 +15,8 @@ import type { LinkEnd, PeerLink } from './link.js';
 
 export const SHARED_IDENTITY_ADVICE =
   'if --data or --key-file was copied, stop the copy, and give it an empty data directory and a key of its own';
+const HOME_SECRET_ADVICE =
+  'this node has no secret, so it joins only the nodes of one user on one machine, and joins halod 1.0.0 only with --insecure';
 
 /**
  * A stranger is an unknown node at a member's address. It may be that member without its key, so it has this long to
@@ -101,7 +103,7 @@ export class LinkWarnings {
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void {
     const previous = this.#failures.get(seed);
     const isRepeated = previous?.why === why;
-    const failure = { why, text: describe(end), since: isRepeated ? previous.since : this.#ports.now() };
+    const failure = { why, text: this.#describe(end), since: isRepeated ? previous.since : this.#ports.now() };
     this.#failures.set(seed, failure);
     if (why === 'rejected' || why === 'incompatible') return this.#reportUnlessAcceptedSoon(seed, end, isRepeated);
     const isOwnAddress = why === 'self' || (why === 'refused' && seed === this.#self.url);
@@ -135,13 +137,13 @@ export class LinkWarnings {
     if (role === 'listener') {
       // anyone can cause this warning, so all addresses share the key `release` by which repetitions are suppressed
       if (isOtherRelease(end) && end.endedByUs)
-        this.#warn(`a node at ${remote} connects, but ${explain(end)}`, 'release');
+        this.#warn(`a node at ${remote} connects, but ${this.#explain(end)}`, 'release');
       return;
     }
     // once this node has joined, a refusal at a failed member's address is expected, because another cluster may use it now
     const matters = seed !== undefined || isOtherRelease(end) || isJoining;
     if (matters && end.kind === 'rejected' && ['secret', 'differs', 'quarantined'].includes(end.code))
-      this.#warn(`${seed ?? remote}: ${describe(end)}`);
+      this.#warn(`${seed ?? remote}: ${this.#describe(end)}`);
   }
 
   /** Called if the node does not serve yet after some seconds. Says so if it has found no running cluster. */
@@ -185,7 +187,7 @@ export class LinkWarnings {
         ({ why }) => why === 'refused' || why === 'timeout',
       );
       if (isLastCheck || this.#bootstrap || !isAnotherUnreachable)
-        this.#ports.onRefused({ seed, code, text: escapeControls(explain(end)) });
+        this.#ports.onRefused({ seed, code, text: escapeControls(this.#explain(end)) });
     };
     this.#after(SHORT_ACCEPTANCE_WAIT_MS, () => check({ isLastCheck: false }));
     this.#after(ACCEPTANCE_WAIT_MS, () => check({ isLastCheck: true }));
@@ -216,6 +218,16 @@ export class LinkWarnings {
     this.#timers.add(timer);
   }
 
+  #describe(end: LinkEnd): string {
+    return end.code ? `${end.code}: ${this.#explain(end)}` : end.text;
+  }
+
+  /** The text may be the other node's, which cannot know what this node needs. */
+  #explain(end: LinkEnd): string {
+    if (end.code === 'secret' && this.#self.usesHomeSecret) return `${end.text}; ${HOME_SECRET_ADVICE}`;
+    return isOtherRelease(end) ? `${end.text} (this node works with halod ${OLDEST_RELEASE} or later)` : end.text;
+  }
+
   /** Escapes the text, because it may quote what the other side has sent. */
   #warn(text: string, key?: string): void {
     this.#ports.warn(escapeControls(text), key);
@@ -225,13 +237,4 @@ export class LinkWarnings {
 /** Returns '' if `url` is not valid, because another node may send any text. */
 function hostOf(url: string): string {
   return URL.canParse(url) ? new URL(url).hostname : '';
-}
-
-function describe(end: LinkEnd): string {
-  return end.code ? `${end.code}: ${explain(end)}` : end.text;
-}
-
-/** The text may be the other node's, which cannot know what this release needs. */
-function explain(end: LinkEnd): string {
-  return isOtherRelease(end) ? `${end.text} (this node works with halod ${OLDEST_RELEASE} or later)` : end.text;
 }
