@@ -8,6 +8,8 @@ import type { Stats } from '../../process/stats.js';
 const SAMPLE_MS = 2_000;
 const KEPT_MS = 300_000;
 const MARKS_MAX = 200;
+/** The verdict on a member that failed earlier arrives within this time of the member's record. */
+const OLD_VERDICT_MS = 1_000;
 
 type Running = () => { readonly core: Core; now(): number };
 
@@ -16,6 +18,8 @@ export class Trend {
   readonly #running: Running;
   #samples: readonly TrendSample[] = [];
   #marks: readonly TrendMark[] = [];
+  /** When this node first heard of each member whose state has not changed since. */
+  readonly #heardAt = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
   #countsAtLastSample = { at: performance.now(), stored: 0, delivered: 0 };
   #longestDelayMs: number | null = null;
@@ -63,7 +67,12 @@ export class Trend {
   onEvent(event: ClusterEvent): void {
     if (event.type !== 'member') return;
     const { id, from, to } = event;
-    const hasJoined = to === 'alive' && from !== undefined && from !== 'suspect';
+    // Gossip does not say when a state began, so a state that a member had before this node heard of it gets no mark.
+    if (from === undefined) return void this.#heardAt.set(id, Date.now());
+    const isOldVerdict = to === 'failed' && Date.now() - (this.#heardAt.get(id) ?? 0) < OLD_VERDICT_MS;
+    this.#heardAt.delete(id);
+    if (isOldVerdict) return;
+    const hasJoined = to === 'alive' && from !== 'suspect';
     // gossip carries only a member's newest state, so a quick drain may go unseen
     const hasDrainedUnseen = to === 'left' && from === 'alive';
     const change = hasJoined ? 'joined' : hasDrainedUnseen ? 'draining' : to;
