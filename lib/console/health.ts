@@ -31,8 +31,9 @@ function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<Health
     let effect = unowned > 0 ? '' : 'The other nodes have taken over.';
     if (live.length < acks)
       effect = `Fewer than ${acks} nodes are left, so a new message has too few copies or is refused.`;
-    const advice = `Restart or replace ${addressesOf(failed)}. If the process runs, check the network. ${effect}`;
-    // a failed node alone is only a warning, because it is still listed for a while after it was replaced at another URL
+    const forget = `halod forget ${failed.map(({ id }) => id).join(' ')}`;
+    const advice = `Restart ${addressesOf(failed)}. If the process runs, check the network. ${effect} If you have stopped it for good, or replaced it at another address, run: ${forget}`;
+    // The cluster cannot tell a replacement at another URL from an added node. With enough copies, this is only a warning.
     const level = live.length < copies || unowned > 0 ? 'bad' : 'warn';
     yield { level, title: `${countOf(failed.length, 'node')} failed`, advice };
   }

@@ -26,7 +26,7 @@ const CASES: readonly [situation: string, ClusterInfo, says: RegExp][] = [
   ['all is well', clusterOf([{}, {}, {}, { state: 'left', slots: 0 }], 300), /^good Healthy: 3 nodes up/],
   ['it has one node', clusterOf([{}], 100), /^warn .*without copies: .*start 2 more nodes/],
   ['a node has failed', clusterOf([{}, {}, FAILED], 200), /^bad 1 node failed: Restart .*http:\/\/n2.*taken over/],
-  ['a node was replaced', clusterOf([{}, {}, FAILED, {}], 300), /^warn 1 node failed/],
+  ['a node was replaced at another URL', clusterOf([{}, {}, FAILED, {}], 300), /^warn .*replaced.*: halod forget n2$/],
   ['a node was restarted', clusterOf([{}, {}, { ...FAILED, replaced: true }, {}], 300), /^good Healthy: 3 nodes up/],
   ['too few nodes are left', clusterOf([{}, FAILED, FAILED], 100), /^bad 2 nodes failed: .*Fewer than 2 nodes/],
   ['slots have no owner', clusterOf([{}, {}, {}], 400), /^bad 100 slots without a live owner/],
