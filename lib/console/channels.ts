@@ -7,7 +7,7 @@ import { decodeData } from '../client/transports/json.js';
 import { decodeBase64 } from '../wire/base64.js';
 import type { ChannelInfo, ChannelList } from '../wire/client/inspection.js';
 import type { WireMessage } from '../wire/messages.js';
-import { apiKey, call, get, getExact, NODE_URL, withQuery } from './api.js';
+import { apiKey, call, get, getExact, NODE_URL } from './api.js';
 import { countOf } from './cluster.js';
 import {
   byId,
@@ -21,9 +21,23 @@ import {
   show,
   table,
 } from './text.js';
-import { ago, bindAction, bindList, channelLink, joined, type OpenView, showMissingNodes, userLink } from './view.js';
+import {
+  addressOf,
+  ago,
+  bindAction,
+  bindList,
+  channelLink,
+  confirmAction,
+  joined,
+  type OpenView,
+  refreshNow,
+  showMissingNodes,
+  userLink,
+} from './view.js';
 
-type ShownMessage = Pick<WireMessage, 'time' | 'user' | 'data' | 'key' | 'id' | 'repeats'> & { readonly isEdit?: true };
+type ShownMessage = Pick<WireMessage, 'time' | 'user' | 'data' | 'key' | 'id' | 'repeats' | 'keep'> & {
+  readonly isEdit?: true;
+};
 
 interface StateAnswer {
   readonly state: object;
@@ -35,42 +49,54 @@ interface StateAnswer {
 const CLIENT_MODULES = `${NODE_URL}/console/client`;
 const MESSAGES_SHOWN = 30;
 const KEYS_SHOWN = 100;
+const QUOTED_LENGTH_MAX = 80;
 
 export const openChannels: OpenView = (query) => {
-  const { options, nextLink } = bindList('channels', query);
+  const { options, pageOf } = bindList('channels', query);
   return async () => {
     const list = await get<ChannelList>('channels', options);
-    const rows = list.channels.map(({ channel, readers, rate, messages, bytes, keys }) => {
+    const page = pageOf(list.channels, list.next);
+    const rows = page.rows.map(({ channel, readers, rate, messages, bytes, keys }) => {
       const counts = [readers, rate, messages].map(formatNumber);
       return [channelLink(channel), ...counts, formatSize(bytes), formatNumber(keys)];
     });
     return () => {
       const titles = ['channel', ...numeric('readers', 'per second', 'messages', 'bytes', 'keys')];
       show('list', table(titles, rows, 'No channel matches.'));
-      show('count', `${formatNumber(rows.length)} of ${countOf(list.total, 'channel')} `, nextLink(list.next));
+      show('count', `${formatNumber(rows.length)} of ${countOf(list.total, 'channel')}`, ...page.links);
       showMissingNodes(list);
     };
   };
 };
 
 export const openChannel: OpenView = (query, signal) => {
-  const channel = query.get('name') ?? '';
+  const [channel, before] = [query.get('name') ?? '', query.get('before') ?? ''];
   const [live, stateDetails] = [byId<HTMLInputElement>('live'), byId<HTMLDetailsElement>('state')];
   show('name', channel);
   bindActions(channel);
+  bindDeleteButtons(channel);
   bindLive(live, channel, signal);
+  if (before !== '') {
+    show('messages-title', 'Older messages');
+    live.parentElement!.hidden = true;
+  }
   return async () => {
     const info = await get<ChannelInfo>('channels/', { channel });
     if (!signal.aborted) showFacts(info);
     // the section appears closed if there are many keys, which are then only read if the user opens it
     if (stateDetails.hidden) stateDetails.open = info.keys <= KEYS_SHOWN;
     const [history, keys] = await Promise.all([
-      live.checked ? null : getExact<{ messages: WireMessage[] }>('history', { channel, last: String(MESSAGES_SHOWN) }),
+      live.checked ? null : readMessages(channel, before),
       info.keys > 0 && stateDetails.open ? getExact<StateAnswer>('state', { channel }) : null,
     ]);
     const values = Object.entries(keys?.state ?? {}).slice(0, KEYS_SHOWN);
     return () => {
-      if (history !== null && !live.checked) showMessages(history.messages.map(decodeData), 'No message is stored.');
+      if (history !== null && !live.checked)
+        showMessages(
+          history.messages,
+          before === '' ? 'No message is stored.' : 'No older message is stored.',
+          history.links,
+        );
       stateDetails.hidden = info.keys === 0;
       const limitNote = info.keys > KEYS_SHOWN ? `, of which ${KEYS_SHOWN} are shown` : '';
       show('key-count', `State: ${countOf(info.keys, 'key')}${limitNote}`);
@@ -82,6 +108,21 @@ export const openChannel: OpenView = (query, signal) => {
     };
   };
 };
+
+/** Reads the page of the history that ends at the position `before`, or the newest page if that is ''. */
+async function readMessages(channel: string, before: string): Promise<{ messages: ShownMessage[]; links: Content[] }> {
+  const read = async (position: string, limit: number): Promise<WireMessage[]> => {
+    const query = { channel, before: position, limit: String(limit) };
+    return (await getExact<{ messages: WireMessage[] }>('history', query)).messages;
+  };
+  const messages = await read(before, MESSAGES_SHOWN);
+  const links = before === '' ? [] : [link(addressOf('channel', { name: channel }), 'Latest messages')];
+  const oldest = messages[0]?.position;
+  // a short page need not be the last, because a node also limits the bytes of a page
+  if (oldest !== undefined && (await read(oldest, 1)).length > 0)
+    links.push(link(addressOf('channel', { name: channel, before: oldest }), 'Older messages'));
+  return { messages: messages.map(decodeData), links };
+}
 
 function showFacts(info: ChannelInfo): void {
   const { channel, readers, rate, messages, bytes, keys, users, retention: kept, holders, lastPublished } = info;
@@ -106,16 +147,25 @@ function showFacts(info: ChannelInfo): void {
   showMissingNodes(info);
 }
 
-function showMessages(messages: readonly ShownMessage[], whenEmpty: string): void {
+function showMessages(messages: readonly ShownMessage[], whenEmpty: string, links: readonly Content[] = []): void {
   const rows = messages
     .toReversed()
-    .map(({ time, user, data, key, id, isEdit }) => [
+    .map(({ time, user, data, key, id, repeats, keep, isEdit }) => [
       element('span.quiet.short', formatClock(time)),
       element('span.short', user ? userLink(user) : element('span.quiet', '–')),
       dataElement(data),
       element('small.quiet', isEdit ? 'edit of ' : '', key === undefined ? id : `key ${key}`),
+      keep === false ? '' : deleteButton(repeats ?? id, key),
     ]);
-  show('messages', table(['time', 'sender', 'data', 'id or key'], rows, whenEmpty));
+  show('messages', table(['time', 'sender', 'data', 'id or key', ''], rows, whenEmpty));
+  show('pages', ...links);
+}
+
+/** `bindDeleteButtons` handles the clicks, because a refresh replaces these buttons. */
+function deleteButton(id: string, key: string | undefined): HTMLElement {
+  const button = element('button', 'Delete message');
+  Object.assign(button.dataset, { id }, key !== undefined && { key });
+  return button;
 }
 
 /** The live view subscribes, so it also shows messages that are not stored. It is opt-in, because it counts as a reader. */
@@ -126,7 +176,7 @@ function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal):
     const { Client }: typeof import('../client/client.js') = await import(`${CLIENT_MODULES}/client.js`);
     const { WEB }: typeof import('../client/platform.js') = await import(`${CLIENT_MODULES}/platform.js`);
     void client?.close();
-    if (!live.checked || signal.aborted) return;
+    if (!live.checked || signal.aborted) return refreshNow();
     const key = apiKey();
     // Browsers cannot send the key's header with a WebSocket. With `relay` the client is not redirected, so no other node gets the key.
     client = new Client({ ...WEB, parseJson: parseWithLongNumbers }, [NODE_URL], {
@@ -152,7 +202,7 @@ function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal):
       update(id === null ? [] : messages.filter((shown) => shown.id !== id && shown.repeats !== id)),
     );
     subscription.on('gap', ({ reason }) =>
-      add({ time: Date.now(), data: 'messages are missing here', id: `gap: ${reason}` }),
+      add({ time: Date.now(), data: 'messages are missing here', id: `gap: ${reason}`, keep: false }),
     );
     subscription.on('error', ({ message }) => show('messages', element('p.bad', message)));
   };
@@ -164,20 +214,47 @@ function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal):
 
 function bindActions(channel: string): void {
   const name = JSON.stringify(channel);
-  bindAction(
-    'publish',
-    (text) => `Publish ${jsonOf(text)} to ${name}? All its readers will get it.`,
-    async (text) => {
+  bindAction('publish', (text) => ({
+    question: `Publish ${jsonOf(text)} to ${name}? All its readers will get it.`,
+    title: `Publish to ${name}`,
+    run: async () => {
       const body = `{"channel":${name},"data":${jsonOf(text)}}`;
       const { copies } = await call<{ copies: number }>('POST', 'publish', body);
-      return `Stored on ${countOf(copies, 'node')}.`;
+      return `stored on ${countOf(copies, 'node')}`;
     },
-  );
-  bindAction(
-    'delete',
-    () => `Delete all messages and keys of ${name}? This cannot be undone.`,
-    () => call('DELETE', withQuery('history', { channel })).then(() => 'Deleted.'),
-  );
+  }));
+  bindAction('delete', () => ({
+    question: `Delete all messages and keys of ${name}? This cannot be undone.`,
+    title: `Delete all messages and keys of ${name}`,
+    run: () => deleteHistory({ channel }),
+  }));
+}
+
+function bindDeleteButtons(channel: string): void {
+  byId('messages').addEventListener('click', ({ target }) => {
+    if (!(target instanceof HTMLButtonElement)) return;
+    const { id, key } = target.dataset;
+    const data = shortened(target.closest('tr')!.cells[2]!.textContent);
+    const title = `Delete the message ${JSON.stringify(id)} from ${JSON.stringify(channel)}`;
+    const keyNote =
+      key === undefined ? '' : ` If it holds the current value of ${JSON.stringify(key)}, that key is removed.`;
+    confirmAction({
+      question: `${title}? Its data is ${data}.${keyNote} Its edits, and other senders' messages with this id, are deleted too. This cannot be undone.`,
+      button: target.textContent,
+      title,
+      run: () => deleteHistory({ channel, id: id! }),
+    });
+  });
+}
+
+async function deleteHistory(query: Readonly<Record<string, string>>): Promise<string> {
+  // `withQuery` would leave out an empty id, and the node would then delete everything
+  await call('DELETE', `history?${new URLSearchParams(query)}`);
+  return 'done';
+}
+
+function shortened(text: string): string {
+  return text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text;
 }
 
 /** JSON stays as it was typed, and any other text becomes a string. */

@@ -1,11 +1,15 @@
 /** The list of the groups of workers. */
-import type { GroupInfo } from '../wire/client/groups.js';
+import { DEAD_LETTER_PREFIX, type GroupInfo } from '../wire/client/groups.js';
+import type { ChannelList } from '../wire/client/inspection.js';
 import { get } from './api.js';
-import { element, formatNumber, link, nodeElement, numeric, show, table } from './text.js';
-import { addressOf, channelLink, joined, type OpenView } from './view.js';
+import { type Content, element, formatNumber, link, nodeElement, numeric, show, table } from './text.js';
+import { addressOf, channelLink, joined, type OpenView, ROWS_MAX, showMissingNodes } from './view.js';
 
 export const openGroups: OpenView = () => async () => {
-  const { groups } = await get<{ groups: GroupInfo[] }>('groups');
+  const [{ groups }, deadLetters] = await Promise.all([
+    get<{ groups: GroupInfo[] }>('groups'),
+    get<ChannelList>('channels', { match: `${DEAD_LETTER_PREFIX}*`, limit: String(ROWS_MAX) }),
+  ]);
   const rows = groups.map(({ name, node, lag, leased, setAside, ...reads }) => [
     name,
     'match' in reads
@@ -14,11 +18,19 @@ export const openGroups: OpenView = () => async () => {
     nodeElement(node),
     element(lag > 0 && leased === 0 ? 'span.warn' : 'span', formatNumber(lag)),
     formatNumber(leased),
-    setAside > 0 ? link(addressOf('channel', { name: `#failed:${name}` }), formatNumber(setAside)) : '0',
+    countIn(deadLetters, DEAD_LETTER_PREFIX + name),
+    formatNumber(setAside),
   ]);
   return () => {
-    const titles = ['group', 'reads', 'node', ...numeric('lag', 'leased', 'failed so far')];
+    const titles = ['group', 'reads', 'node', ...numeric('lag', 'leased', 'dead letters now', 'failed so far')];
     show('groups', table(titles, rows, 'There are no groups of workers.'));
-    show('notice');
+    showMissingNodes(deadLetters);
   };
 };
+
+/** The number of messages in the channel, as a link to them. It is unknown if an incomplete list lacks the channel. */
+function countIn({ channels, next, missing }: ChannelList, name: string): Content {
+  const count = channels.find(({ channel }) => channel === name)?.messages ?? 0;
+  if (count === 0 && next === null && missing.length === 0) return '0';
+  return link(addressOf('channel', { name }), count === 0 ? '?' : formatNumber(count));
+}

@@ -10,7 +10,7 @@ import { openOverview, openSources } from './overview.js';
 import { adaptToProxyLogin } from './proxy-login.js';
 import { byId, element, show } from './text.js';
 import { openUser, openUsers } from './users.js';
-import type { ClusterState, OpenView } from './view.js';
+import { type ClusterState, type OpenView, REFRESH_EVENT, removeFinishedOutcomes } from './view.js';
 
 const REFRESH_MS = 2_000;
 /** The pause after a refresh is this multiple of its duration, within bounds, so that a large cluster is asked less often. */
@@ -38,6 +38,7 @@ function openView(): void {
   byId<HTMLDialogElement>('confirm').close('');
   byId('view').replaceChildren(byId<HTMLTemplateElement>(`${name}-view`).content.cloneNode(true));
   show('notice');
+  removeFinishedOutcomes();
   document.title = `${query.get('name') ?? name} · halod`;
   document.body.dataset['view'] = name;
   for (const tab of document.querySelectorAll<HTMLAnchorElement>('nav a'))
@@ -49,7 +50,11 @@ function openView(): void {
 }
 
 async function keepRefreshing(read: ReturnType<OpenView>, signal: AbortSignal): Promise<void> {
+  let pause = Promise.withResolvers<void>();
+  addEventListener(REFRESH_EVENT, () => pause.resolve(), { signal });
   while (!signal.aborted) {
+    // a request that comes while the view is being read skips the next pause, because that read may be too early
+    pause = Promise.withResolvers();
     const beganAt = performance.now();
     const state = document.hidden ? undefined : await readCluster(signal);
     if (state === 'needs-key') return;
@@ -58,7 +63,8 @@ async function keepRefreshing(read: ReturnType<OpenView>, signal: AbortSignal): 
       if (!signal.aborted) showAnswer();
     }
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(REFRESH_MS, PAUSE_FACTOR * (performance.now() - beganAt)));
-    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    setTimeout(pause.resolve, pauseMs);
+    await pause.promise;
   }
 }
 
@@ -85,7 +91,8 @@ async function readCluster(signal: AbortSignal): Promise<ClusterState | 'needs-k
 
 function askForKey({ message }: Error): HealthNote {
   const title = apiKey() === null ? 'This cluster needs its API key' : 'This is not the API key of the cluster';
-  const advice = 'Enter the value of --api-key (in createNode: apiKey). It is kept until you close this tab.';
+  const advice =
+    'Enter the value of --api-key (in createNode: apiKey), or a limited key with the right inspect. It is kept until you close this tab.';
   return { level: 'warn', title, advice: `${advice} The node says: ${message}.` };
 }
 

@@ -19,19 +19,20 @@ import {
 } from './view.js';
 
 export const openUsers: OpenView = (query) => {
-  const { options, nextLink } = bindList('users', query);
+  const { options, pageOf } = bindList('users', query);
   bindToAddress('why', 'user', new URLSearchParams());
   return async () => {
     const list = await get<UserList>('users', options);
-    const rows = list.users.map(({ user, connections, backlog }) => [
+    const page = pageOf(list.users, list.next);
+    const rows = page.rows.map(({ user, connections, backlog }) => [
       userLink(user),
       formatNumber(connections),
       element(backlog > 0 ? 'span.warn' : 'span', formatSize(backlog)),
     ]);
     return () => {
       show('list', table(['user', ...numeric('connections', 'backlog')], rows, 'No connected user matches.'));
-      const counts = `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')} `;
-      show('count', counts, nextLink(list.next));
+      const counts = `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')}`;
+      show('count', counts, ...page.links);
       show('problems', incidentTable(list.problems, 'No refusal, gap or unusual disconnect in the last hour.'));
       showMissingNodes(list);
     };
@@ -70,17 +71,16 @@ function bindActions(user: string): void {
   const name = JSON.stringify(user);
   const revoke = async (what: string, body: object): Promise<string> => {
     const { nodes, missing } = await call<RevocationResult>('POST', what, JSON.stringify(body));
-    return `Done on ${countOf(nodes, 'node')}${missing > 0 ? `; ${missing} more did not confirm it` : ''}.`;
+    return `done on ${countOf(nodes, 'node')}${missing > 0 ? `; ${missing} more did not confirm it` : ''}`;
   };
-  bindAction(
-    'kick',
-    (channel) =>
-      `Kick ${name} from ${JSON.stringify(channel)}? It takes a later token, or your app's consent, to come back.`,
-    (channel) => revoke('kick', { user, channel }),
-  );
-  bindAction(
-    'disconnect',
-    () => `End all connections of ${name}? The user may connect again.`,
-    () => revoke('disconnect', { user }),
-  );
+  bindAction('kick', (channel) => ({
+    question: `Kick ${name} from ${JSON.stringify(channel)}? It takes a later token, or your app's consent, to come back.`,
+    title: `Kick ${name} from ${JSON.stringify(channel)}`,
+    run: () => revoke('kick', { user, channel }),
+  }));
+  bindAction('disconnect', () => ({
+    question: `End all connections of ${name}? The user may connect again.`,
+    title: `End all connections of ${name}`,
+    run: () => revoke('disconnect', { user }),
+  }));
 }

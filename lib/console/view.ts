@@ -4,10 +4,18 @@ import { formatAge } from '../base/units.js';
 import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import type { SourceStatus } from '../node/services/sources/status.js';
 import type { ClusterWide, UserIncident } from '../wire/client/inspection.js';
-import { withQuery } from './api.js';
+import { RefusedCall, withQuery } from './api.js';
 import { byId, type Content, element, link, show, table } from './text.js';
 
 const ROWS_SHOWN = 50;
+/** The most rows that a node returns. */
+export const ROWS_MAX = 1_000;
+/** This event on the window makes the console refresh its view at once. */
+export const REFRESH_EVENT = 'halod-refresh';
+
+export function refreshNow(): void {
+  dispatchEvent(new Event(REFRESH_EVENT));
+}
 
 /** What the console reads at each refresh, whatever the view. */
 export interface ClusterState {
@@ -82,36 +90,79 @@ export function bindToAddress(id: string, view: string, query: URLSearchParams):
   });
 }
 
-/** Sets up the filter of a list. Returns the query for the node, and a function that links to the page after this one. */
+/** Sets up the filter of a list. Returns the query for the node, and a function that picks this page from its answer. */
 export function bindList(view: string, query: URLSearchParams) {
   bindToAddress('filter', view, query);
   const [match, sort] = [query.get('match') ?? '', byId<HTMLSelectElement>('sort').value];
   // most people type a part of a name
   const pattern = match === '' || match.includes('*') ? match : `*${match}*`;
+  // A node has pages only for the order by name. In other orders, the console asks for more rows and skips the first.
+  const skip = Math.max(0, Math.trunc(Number(query.get('skip'))) || 0);
+  const end = skip + ROWS_SHOWN;
+  const limit = sort === 'name' ? end : Math.min(end + 1, ROWS_MAX);
+  const linkTo = (text: string, page = {}): Content => link(addressOf(view, { match, sort, ...page }), text);
+  const nextLinks = (count: number, after: string | null): Content[] => {
+    if (after !== null) return [linkTo('Next page', { after })];
+    if (count > end) return [linkTo('Next page', { skip: String(end) })];
+    return count === ROWS_MAX ? [linkTo('Sort by name to see all', { sort: 'name' })] : [];
+  };
   return {
-    options: { match: pattern, sort, after: query.get('after') ?? '', limit: String(ROWS_SHOWN) },
-    nextLink: (after: string | null): Content =>
-      after === null ? '' : link(addressOf(view, { match, sort, after }), 'Next page'),
+    options: { match: pattern, sort, after: query.get('after') ?? '', limit: String(limit) },
+    pageOf: <Row>(rows: readonly Row[], next: string | null) => ({
+      rows: rows.slice(skip, end),
+      links: [...(skip > 0 || query.has('after') ? [linkTo('First page')] : []), ...nextLinks(rows.length, next)],
+    }),
   };
 }
 
-/** Binds a form to an action. The user must confirm `question` first. `act` resolves with the text to show afterwards. */
-export function bindAction(
-  id: string,
-  question: (value: string) => string,
-  act: (value: string) => Promise<string>,
-): void {
-  const [form, dialog, outcome] = [byId(id), byId<HTMLDialogElement>('confirm'), byId('outcome')];
+/** A change that the user has asked for. */
+export interface Action {
+  /** The user must confirm this first. */
+  readonly question: string;
+  /** The label of the button that confirms it. */
+  readonly button: string;
+  /** Begins the line with the outcome, as in `Publish to "room"`. */
+  readonly title: string;
+  /** Resolves with the rest of that line. */
+  run(): Promise<string>;
+}
+
+/** `actionFor` gets the value of the form's input. */
+export function bindAction(id: string, actionFor: (value: string) => Omit<Action, 'button'>): void {
+  const form = byId(id);
   form.addEventListener('submit', (event) => {
     event.preventDefault();
-    const value = form.querySelector('input')?.value ?? '';
-    show('question', question(value));
-    show('confirmed', form.querySelector('button')!.textContent!);
-    dialog.returnValue = '';
-    dialog.onclose = async () => {
-      if (dialog.returnValue === 'yes')
-        outcome.textContent = await act(value).catch((error: Error) => `Failed: ${error.message}`);
-    };
-    dialog.showModal();
+    const button = form.querySelector('button')!.textContent;
+    confirmAction({ ...actionFor(form.querySelector('input')?.value ?? ''), button });
   });
+}
+
+export function confirmAction(action: Action): void {
+  const dialog = byId<HTMLDialogElement>('confirm');
+  show('question', action.question);
+  show('confirmed', action.button);
+  dialog.returnValue = '';
+  dialog.onclose = () => dialog.returnValue === 'yes' && runAction(action);
+  dialog.showModal();
+}
+
+/** Each action has a line of its own, because a slow one may end after a later one, or in another view. */
+async function runAction({ title, run }: Action): Promise<void> {
+  removeFinishedOutcomes();
+  const waiting = element('p.waiting', `${title}: waiting for the node…`);
+  byId('outcome').append(waiting);
+  const outcome = await run().then(
+    (result) => element('p.good', `${title}: ${result}.`),
+    (error: Error) => {
+      const isRefused = error instanceof RefusedCall && error.status < 500;
+      const result = isRefused ? 'refused' : 'not confirmed, but it may have taken effect';
+      return element('p.bad', `${title}: ${result} (${error.message}).`);
+    },
+  );
+  waiting.replaceWith(outcome);
+  refreshNow();
+}
+
+export function removeFinishedOutcomes(): void {
+  for (const line of document.querySelectorAll('#outcome :not(.waiting)')) line.remove();
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, request as forward, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
-import type { BrowserContextOptions, Page } from 'playwright-core';
+import type { BrowserContextOptions, Page, Route } from 'playwright-core';
 import { freePort } from '../../bench/harness/servers.js';
 import { createNode, createToken } from '../../lib/index.js';
 import { testWithChromium } from '../needs.js';
@@ -35,7 +35,7 @@ testWithChromium('the overview charts the cluster without the internet, and mark
   t.deepEqual(errors, []);
 
   await first!.close({ drain: false });
-  await page.locator('#health', { hasText: `1 node failed Restart or replace ${first!.url}` }).waitFor();
+  await page.locator('#health', { hasText: `1 node failed Restart ${first!.url}` }).waitFor();
   await page.locator('#marks', { hasText: `${first!.id} failed` }).waitFor();
   await second!.close({ drain: false });
   await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
@@ -43,7 +43,7 @@ testWithChromium('the overview charts the cluster without the internet, and mark
 
 testWithChromium('the overview of two nodes gives one number of copies, and lists a restarted node once', async (t) => {
   const first = await startNode(t, { console: true });
-  const options = { insecure: true, port: await freePort(), seeds: [first.url] };
+  const options = { insecure: true, console: true, port: await freePort(), seeds: [first.url] };
   const crashed = await startNode(t, options);
   await crashed.close({ drain: false });
   await until(() => first.core.membership.get(crashed.id)?.state === 'failed', 'the failure');
@@ -52,19 +52,34 @@ testWithChromium('the overview of two nodes gives one number of copies, and list
   await page.locator('#health', { hasText: 'Only 2 of 3 copies' }).waitFor();
   await page.locator('#table', { hasText: 'each on 2 nodes instead of 3' }).waitFor();
   await page.locator('#nodes', { hasText: restarted.id, hasNotText: crashed.id }).waitFor();
-  t.pass();
+  await page.locator('#marks', { hasText: `${crashed.id} failed` }).waitFor();
+
+  // the new process has only heard of the failure, and does not know its time
+  await page.goto(`${restarted.url}/console`);
+  await page.locator('#marks', { hasText: `${restarted.id} joined` }).waitFor();
+  t.notRegex(await page.innerText('#view'), /failed/);
 });
 
-testWithChromium('a tab shows the groups of workers, and their lag', async (t) => {
+testWithChromium('a tab shows the groups of workers, with their lag and the dead letters that wait', async (t) => {
   const node = await startNode(t, { console: true });
-  const worker = node.consume('billing', { match: 'order:*' }, () => {});
+  const fail = () => Promise.reject(new Error('no credit'));
+  const worker = node.consume('billing', { match: 'order:*' }, fail, { attempts: 1, onError: () => {} });
   await worker.ready();
-  await worker.close();
-  await node.publish('order:1', 'paid');
+  for (const channel of ['order:2', 'order:3']) await node.publish(channel, 'unpaid');
   const { page, errors } = await open(t, `${node.url}/console`);
   await page.setViewportSize(PHONE);
   await page.click('nav >> text=Groups');
-  await page.locator('#groups tr', { hasText: 'billing' }).locator('[data-label="lag"]', { hasText: '1' }).waitFor();
+  const figure = (label: string, hasText: string) => page.locator(`#groups td[data-label="${label}"]`, { hasText });
+  await figure('dead letters now', '2').getByRole('link').click();
+  await page.locator('#messages button').first().click();
+  await page.click('#confirmed');
+  await page.locator('#outcome', { hasText: ': done.' }).waitFor();
+  await worker.close();
+  await node.publish('order:1', 'paid');
+  await page.goBack();
+  await figure('lag', '1').waitFor();
+  await figure('dead letters now', '1').waitFor();
+  await figure('failed so far', '2').waitFor();
   t.false(await scrollsSideways(page));
   await page.click('#groups a');
   await page.locator('#list', { hasText: 'order:1' }).waitFor();
@@ -131,20 +146,77 @@ testWithChromium('the console asks for the API key, and asks again before it cha
   // the second key press is for the dialog, in which Cancel has the focus
   for (let i = 0; i < 2; i++) await page.keyboard.press('Enter');
   await page.fill('#publish input', 'on purpose');
-  await act('#publish', 'Stored on 1 node.');
+  await act('#publish', 'Publish to "room": stored on 1 node.');
   t.is((await ann.waitFor('message')).data, 'on purpose');
   await page.check('#live');
   await page.locator('#figures div:first-child', { hasText: '2readers' }).waitFor();
   await node.publish('room', 'fleeting', { keep: false });
   await page.locator('#messages', { hasText: 'fleeting' }).waitFor();
-  await act('#delete', 'Deleted.');
+  t.is(await page.locator('#messages tr', { hasText: 'fleeting' }).locator('button').count(), 0);
+  await act('#delete', 'Delete all messages and keys of "room": done.');
   t.deepEqual((await node.history('room')).messages, []);
 
   await page.click('#facts a');
   await page.fill('#kick input', 'room');
-  await act('#kick', 'Done on 1 node.');
+  await act('#kick', 'Kick "ann" from "room": done on 1 node.');
   await page.locator('#verdict', { hasText: '"ann" was kicked from "room".' }).waitFor();
   t.false((await page.content()).includes(token) || page.url().includes('sesame'));
+});
+
+testWithChromium('lists and messages have pages, and each action reports its own outcome', async (t) => {
+  const node = await startNode(t, { console: true });
+  const names = Array.from({ length: 60 }, (_, i) => `n${i + 10}`);
+  for (const name of names) {
+    await new TestSocket(t, `${node.url}/v1/ws?user=${name}`).waitFor('connected');
+    await node.publish('room', name, { id: `${name}&?`, key: name });
+    await node.publish(name, 1);
+  }
+  const { page } = await open(t, `${node.url}/console`);
+  const readTwoPages = async (address: string, cells: string, next: string, back: string): Promise<string[]> => {
+    await page.goto(`${node.url}/console#/${address}`);
+    const nextLink = page.getByRole('link', { name: next });
+    await nextLink.waitFor();
+    const first = await page.locator(cells).allTextContents();
+    await nextLink.click();
+    await page.getByRole('link', { name: back }).waitFor();
+    t.is(await nextLink.count(), 0);
+    return [...first, ...(await page.locator(cells).allTextContents())];
+  };
+  for (const address of ['users', 'users?sort=name', 'channels?match=n*&sort=bytes'])
+    t.deepEqual(await readTwoPages(address, '#list td:first-child', 'Next page', 'First page'), names);
+  const shown = await readTwoPages('channel?name=room', '#messages code', 'Older messages', 'Latest messages');
+  t.deepEqual(shown, names.map((name) => `"${name}"`).toReversed());
+
+  // from here on, only an action can refresh the view
+  await page.clock.install({ time: 0 });
+  await page.clock.pauseAt(Date.now());
+  await page.reload();
+  const outcomes = page.locator('#outcome p');
+  await page.locator('#messages tr', { hasText: '"n39"' }).locator('button').click();
+  t.regex(
+    await page.innerText('#question'),
+    /^Delete the message "n39&\?" from "room"\? Its data is "n39"\..* key is removed/,
+  );
+  await page.click('#confirmed');
+  await page.locator('#messages', { hasText: '"n38"', hasNotText: '"n39"' }).waitFor();
+  t.deepEqual(await outcomes.allTextContents(), ['Delete the message "n39&?" from "room": done.']);
+  t.deepEqual(await offScreen(page, '#outcome p'), []);
+  t.like(await node.channelInfo('room'), { keys: 59 });
+  t.is((await node.history('room')).messages.length, 59);
+
+  const held = Promise.withResolvers<Route>();
+  await page.route('**/v1/publish', held.resolve);
+  await page.fill('#publish input', 'slow');
+  await page.click('#publish button');
+  await page.click('#confirmed');
+  const route = await held.promise;
+  t.deepEqual(await outcomes.allTextContents(), ['Publish to "room": waiting for the node…']);
+  await page.getByRole('button', { name: 'Delete all messages and keys' }).click();
+  await page.click('#confirmed');
+  await page.getByText('No older message is stored.').waitFor();
+  await route.abort();
+  await page.getByText('Publish to "room": not confirmed, but it may have taken effect').waitFor();
+  t.is(await outcomes.last().textContent(), 'Delete all messages and keys of "room": done.');
 });
 
 async function listen(t: ExecutionContext, server: Server): Promise<string> {
