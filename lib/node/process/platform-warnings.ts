@@ -2,10 +2,15 @@
 import { bypassesWs } from './net/ws-internals.js';
 
 const OLD_BUN = /^1\.[0-4]\./;
+/** As in `engines` of package.json, which npm does not enforce. */
+const NODE_MAJOR_MIN = 26;
 
-export function platformWarnings(): string[] {
-  const { bun = '' } = process.versions;
+export function platformWarnings(versions: NodeJS.Dict<string> = process.versions): string[] {
+  const { node = '', bun = '', deno = '' } = versions;
   const warnings: string[] = [];
+  // Bun and Deno state the version of Node that they imitate
+  if (bun + deno === '' && Number.parseInt(node, 10) < NODE_MAJOR_MIN)
+    warnings.push(`in Node ${node}, this node may fail at any time; install Node ${NODE_MAJOR_MIN} or later`);
   if (OLD_BUN.test(bun))
     warnings.push(
       `in Bun ${bun}, WebSockets, event streams and links to other nodes may not work; upgrade to Bun 1.5 or later`,
