@@ -16,8 +16,6 @@ const LATE_REQUEST_MS = 2_000;
 const STILL_SERVING_MS = 30_000;
 const STILL_SERVING =
   'the node has stopped after a signal, but its server still listens; if your app does not stop on SIGTERM and SIGINT, set `handleSignals: false`';
-const EARLY_EXIT =
-  'halod: the process exits during the handover, so the other nodes see a crash; in your signal handler, exit in the callback of server.close, or await node.close() first';
 
 /**
  * Like `close`, but also waits for the app's requests and for a successor. All of that may take `workMs`. It resolves when an
@@ -35,10 +33,7 @@ export function shutDownOnSignals(
   const requests = new AppRequests(server);
   let servers: readonly AppServer[] = [];
   let deadline = 0;
-  const warnIfDraining = (): void => {
-    // an exiting process no longer delivers warnings
-    if (node.state === 'draining') console.error(EARLY_EXIT);
-  };
+  let hasHandedOver = false;
   const warnIfServing = (): void => {
     if (!servers.some(({ listening }) => listening)) return;
     if (!node.emit('warning', STILL_SERVING, false)) process.emitWarning(STILL_SERVING, 'HalodWarning');
@@ -51,13 +46,13 @@ export function shutDownOnSignals(
       const handedOver = shutDown(workMs, requests);
       // many apps exit as soon as their server has closed
       for (const each of servers) delayCloseEvent(each, handedOver);
-      process.once('exit', warnIfDraining);
       await handedOver;
-      process.off('exit', warnIfDraining);
+      hasHandedOver = true;
       setTimeout(warnIfServing, STILL_SERVING_MS).unref();
       // lets the process end even if the app's handler leaves the server open
       for (const each of servers) each.unref();
     },
+    isHandingOver: () => !hasHandedOver && node.state === 'draining',
     closeServer: () => {
       // the server has kept listening until now, because other nodes connect through it
       for (const each of servers) if (each.listening) each.close();

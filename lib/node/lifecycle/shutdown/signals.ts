@@ -6,12 +6,16 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as `npm run`, which forwards it. */
 const SAME_KEYSTROKE_MS = 250;
 const EXIT_BY_SIGINT = 130;
+const EARLY_EXIT =
+  'halod: the process exits during the handover, so the other nodes see a crash; in your signal handler, exit in the callback of server.close, or await node.close() first';
 /** The symbol is global, because a bundler may load this module twice, and each copy would take the other for the app. */
 const SHARED = Symbol.for('halod.signalTargets');
 
 export interface SignalTarget {
   /** Resolves when an exit would lose nothing. The node still serves the app's calls. */
   handOver(): Promise<void>;
+  /** Whether other nodes would take an exit for a crash. */
+  isHandingOver(): boolean;
   /** Closes the app's server, and waits for its last requests. */
   closeServer(): Promise<void>;
   closeNode(): Promise<void>;
@@ -44,13 +48,13 @@ class ProcessSignals {
     this.#targets.delete(target);
     if (this.#targets.size > 0 || this.#endsProcess) return;
     for (const signal of SIGNALS) process.off(signal, this.#onSignal);
-    process.off('beforeExit', this.#onBeforeExit);
+    process.off('beforeExit', this.#onBeforeExit).off('exit', this.#onExit);
     this.#isListening = false;
     this.#firstSignalAt = null;
   }
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
-    if (this.#firstSignalAt === null) process.once('beforeExit', this.#onBeforeExit);
+    if (this.#firstSignalAt === null) process.once('beforeExit', this.#onBeforeExit).once('exit', this.#onExit);
     this.#firstSignalAt ??= performance.now();
     // Later signals are checked too, because some frameworks exit by removing their handler and raising the signal again.
     // The count leaves out the listener that tsx hides, and includes those that zone.js wraps.
@@ -64,6 +68,11 @@ class ProcessSignals {
   /** The app has done its last work. */
   readonly #onBeforeExit = (): void => {
     for (const target of this.#targets.keys()) void target.closeNode();
+  };
+
+  /** It writes to the console, because an exiting process no longer delivers warnings. */
+  readonly #onExit = (): void => {
+    if (!this.#endsProcess && this.#targets.keys().some((target) => target.isHandingOver())) console.error(EARLY_EXIT);
   };
 
   async #endProcess(): Promise<void> {
