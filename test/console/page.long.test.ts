@@ -7,7 +7,7 @@ import type { BrowserContextOptions, Page, Route } from 'playwright-core';
 import { freePort } from '../../bench/harness/servers.js';
 import { createNode, createToken } from '../../lib/index.js';
 import { testWithChromium } from '../needs.js';
-import { call, startCluster, startNode, TestSocket, until } from '../node/running.js';
+import { call, post, startCluster, startNode, TestSocket, until } from '../node/running.js';
 import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium.js';
 
 const HTML = '<img src=x onerror=alert(1)>';
@@ -37,6 +37,11 @@ testWithChromium('the overview charts the cluster without the internet, and mark
   await first!.close({ drain: false });
   await page.locator('#health', { hasText: `1 node failed Restart ${first!.url}` }).waitFor();
   await page.locator('#marks', { hasText: `${first!.id} failed` }).waitFor();
+  // the note names the command that clears it
+  await page.locator('#health', { hasText: `halod forget ${first!.id}` }).waitFor();
+  await post(second!, '/v1/forget', { nodes: [first!.id] });
+  await page.locator('#health', { hasNotText: 'failed' }).waitFor();
+  await page.locator('#nodes', { hasNotText: first!.id }).waitFor();
   await second!.close({ drain: false });
   await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
 });
