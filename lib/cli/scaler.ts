@@ -3,7 +3,7 @@
  * Missing nodes are started together, which moves fewer clients than starting them one by one. Superfluous nodes leave one
  * at a time.
  */
-import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
+import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import { CommandError } from './failure.js';
 import { getCluster } from './request.js';
 
@@ -53,13 +53,17 @@ export class Scaler {
   }
 
   async #adjust(): Promise<void> {
+    const cluster = await this.#askCluster();
+    if (this.#isStopped) return;
     const { min, max, onDecision } = this.#options;
     const serving = this.#nodes.serving();
-    const { nodes: needed, why } = await this.#nodesForLoad(serving);
+    const { nodes: needed, why } = cluster
+      ? nodesToRun(cluster, serving)
+      : { nodes: serving.length, why: 'no node answers' };
     const wanted = Math.min(max, Math.max(min, needed));
-    if (this.#isStopped) return;
     // each check removes only one node, so do not report the same decision again
-    if (wanted !== serving.length && wanted !== this.#lastWanted) onDecision(serving.length, wanted, why);
+    if (wanted > serving.length || (wanted < serving.length && wanted !== this.#lastWanted))
+      onDecision(serving.length, wanted, why);
     this.#lastWanted = wanted;
     if (wanted < serving.length) await this.#nodes.removeOne();
     const missing = Math.max(0, wanted - serving.length);
@@ -67,16 +71,31 @@ export class Scaler {
     for (const result of started) if (result.status === 'rejected') throw result.reason;
   }
 
-  /** How many nodes the load needs. Ignores the minimum that `--copies` sets, because `--min` may be below it. */
-  async #nodesForLoad(urls: readonly string[]): Promise<WantedNodes['load']> {
-    for (const node of urls) {
+  async #askCluster(): Promise<ClusterInfo | null> {
+    for (const node of this.#nodes.serving()) {
       try {
-        return (await getCluster({ node, apiKey: this.#options.apiKey })).wanted.load;
+        return await getCluster({ node, apiKey: this.#options.apiKey });
       } catch (error) {
         // a node that cannot be reached may have just ended, so ask the next one
         if (!(error instanceof CommandError && error.code === 'unreachable')) throw error;
       }
     }
-    return { nodes: urls.length, why: 'no node answers' };
+    return null;
   }
+}
+
+/**
+ * How many nodes the scaler should run; `serving` has the URLs of those that it runs now. It follows the load alone, because
+ * `--min` may be below `--copies`.
+ */
+export function nodesToRun({ nodes, acks, wanted: { load } }: ClusterInfo, serving: readonly string[]) {
+  // a cluster that keeps its size asks for all its members, including those that were started by hand or have just died
+  const others = nodes.filter(
+    ({ url, state }) => ['joining', 'alive', 'suspect'].includes(state) && !serving.includes(url),
+  );
+  const needed = Math.min(load.nodes, Math.max(serving.length, load.nodes - others.length));
+  // failed members count towards the cluster's size, and a cluster of three or more refuses publishes with fewer than `acks` nodes
+  if (needed < acks && nodes.some(({ state, replaced }) => state === 'failed' && !replaced))
+    return { nodes: acks, why: `publishes need ${acks} nodes while failed nodes count as members` };
+  return { nodes: needed, why: load.why };
 }

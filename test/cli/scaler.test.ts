@@ -12,7 +12,7 @@ async function fleetOf(t: { teardown(end: () => void): void }, limits: { min: nu
   const fleet = { neededForLoad: 1, nodes: 1, steps: [] as string[] };
   const server = createServer((_, response) => {
     response.end(
-      JSON.stringify({ nodes: [], wanted: { nodes: 3, load: { nodes: fleet.neededForLoad, why: 'a test' } } }),
+      JSON.stringify({ nodes: [], acks: 2, wanted: { nodes: 3, load: { nodes: fleet.neededForLoad, why: 'a test' } } }),
     );
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');

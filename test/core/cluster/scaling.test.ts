@@ -1,6 +1,8 @@
 /** How many nodes the cluster needs as its load changes. */
 
 import test from 'ava';
+import { nodesToRun } from '../../../lib/cli/scaler.js';
+import type { ClusterInfo } from '../../../lib/core/cluster/cluster-info.js';
 import { REPORT_INTERVAL_MS } from '../../../lib/core/cluster/peer-network.js';
 import { neededNodes } from '../../../lib/core/cluster/scaling/needed-nodes.js';
 import { SCALING_TIMES } from '../../../lib/core/cluster/scaling/options.js';
@@ -62,6 +64,79 @@ test('a node that has just joined gives the same number of wanted nodes as the o
   cluster.runUntil(() => joiner.core.state === 'serving', 20_000);
   cluster.run(REPORT_INTERVAL_MS + 500);
   t.is(joiner.core.cluster().wanted.nodes, 5);
+});
+
+const liveNodesOf = (cluster: TestCluster) => cluster.nodes.filter((node) => node.alive);
+
+/** Starts and drains nodes for this long, as an autoscaler does that wants `sizeFor` nodes. */
+function autoscale(cluster: TestCluster, ms: number, sizeFor: (info: ClusterInfo, serving: string[]) => number): void {
+  for (const end = cluster.now + ms; cluster.now < end; cluster.run(1_000)) {
+    const live = liveNodesOf(cluster);
+    const size = sizeFor(
+      live[0]!.core.cluster(),
+      live.map(({ url }) => url),
+    );
+    if (size > live.length) {
+      const joiner = cluster.start({ seeds: [live[0]!.index], scaling: TEN_CLIENTS_PER_NODE });
+      cluster.runUntil(() => joiner.core.state === 'serving', 20_000);
+    } else if (size < live.length) {
+      const leaver = live.at(-1)!;
+      leaver.core.drain(cluster.now);
+      cluster.runUntil(() => leaver.core.state === 'left', 20_000);
+      cluster.kill(leaver);
+    }
+  }
+}
+
+function acceptsPublishes(cluster: TestCluster): boolean {
+  const publish = cluster.publish(liveNodesOf(cluster)[0]!, 'room', 'hello');
+  cluster.runUntil(() => publish.result !== undefined, 20_000);
+  return publish.result!.ok;
+}
+
+const byWanted = (info: ClusterInfo) => info.wanted.nodes;
+const byLocalScaler = (info: ClusterInfo, serving: string[]) => nodesToRun(info, serving).nodes;
+
+for (const [autoscaler, sizeFor, smallest] of [
+  ['an autoscaler that follows the wanted nodes', byWanted, 3],
+  ['halod cluster --min 1', byLocalScaler, 2],
+] as const)
+  test(`after two failures, ${autoscaler} shrinks an idle cluster only as far as it accepts publishes`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(5, { scaling: TEN_CLIENTS_PER_NODE });
+    for (const victim of cluster.nodes.slice(0, 2)) {
+      cluster.kill(victim);
+      autoscale(cluster, 15_000, sizeFor);
+    }
+    autoscale(cluster, TEN_CLIENTS_PER_NODE.fallMs, sizeFor);
+    t.is(liveNodesOf(cluster).length, smallest);
+    t.true(acceptsPublishes(cluster));
+  });
+
+test('halod cluster --min 1 adds a node to one that failures have left alone, and removes it once they are forgotten', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, { scaling: TEN_CLIENTS_PER_NODE });
+  const [survivor, ...victims] = cluster.nodes;
+  for (const victim of victims) cluster.kill(victim);
+  cluster.run(TEN_CLIENTS_PER_NODE.fallMs);
+  t.false(acceptsPublishes(cluster));
+  autoscale(cluster, 5_000, byLocalScaler);
+  t.true(acceptsPublishes(cluster));
+
+  survivor!.core.forget(
+    victims.map(({ core }) => core.cluster().self),
+    cluster.now,
+  );
+  autoscale(cluster, TEN_CLIENTS_PER_NODE.fallMs, byLocalScaler);
+  t.is(liveNodesOf(cluster).length, 1);
+  t.true(acceptsPublishes(cluster));
+});
+
+test('halod cluster --max starts no further node because one has joined by hand', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const own = cluster.nodes.slice(0, 2).map(({ url }) => url);
+  t.is(byLocalScaler(cluster.nodes[0]!.core.cluster(), own), 2);
 });
 
 test('in a container that is limited to half a core, half a core counts as full use', (t) => {
