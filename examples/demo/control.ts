@@ -13,7 +13,7 @@ const NODE_TIMEOUT_MS = 5_000;
 export interface ControlActions {
   /** URLs of the nodes that are up. */
   urls(): readonly string[];
-  add(): Promise<void>;
+  add(): void;
   drain(node: number): void;
   kill(node: number): void;
   /** Sets the number of users; the message rate grows with it. */
@@ -28,15 +28,15 @@ export interface ControlServer {
 
 export async function startControl(actions: ControlActions): Promise<ControlServer> {
   const key = randomBytes(18).toString('base64url');
-  const server: Server = createServer(async (request, response) => {
-    if (request.method === 'GET') return passOn(request, response, actions.urls());
+  const server: Server = createServer((request, response) => {
+    if (request.method === 'GET') return void passOn(request, response, actions.urls());
     response.setHeader('access-control-allow-origin', '*');
     response.setHeader('access-control-allow-headers', 'authorization');
     if (request.method === 'OPTIONS') {
       response.writeHead(204).end();
       return;
     }
-    const [status, text] = await act(request, key, actions);
+    const [status, text] = act(request, key, actions);
     response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(text);
   });
   server.listen(0, '127.0.0.1');
@@ -61,13 +61,13 @@ async function passOn(request: IncomingMessage, response: ServerResponse, nodes:
   response.writeHead(503).end('no node answers');
 }
 
-async function act(request: IncomingMessage, key: string, actions: ControlActions): Promise<readonly [number, string]> {
+function act(request: IncomingMessage, key: string, actions: ControlActions): readonly [number, string] {
   if (!sameKey(request.headers.authorization ?? '', `Bearer ${key}`))
-    return [401, 'open the address that the demo printed'];
+    return [401, 'Open the address that the demo printed.'];
   const match = /^\/(add|drain|kill|load)(?:\/(\d{1,6}))?$/.exec(request.url ?? '');
   if (request.method !== 'POST' || !match) return [404, 'no such action'];
   try {
-    if (match[1] === 'add') await actions.add();
+    if (match[1] === 'add') actions.add();
     else if (match[1] === 'drain') actions.drain(Number(match[2]));
     else if (match[1] === 'load') actions.setUsers(Number(match[2]));
     else actions.kill(Number(match[2]));

@@ -45,13 +45,20 @@ export class Incidents {
         this.#usersBeforeDrain.set(number, users.length);
         return this.#add('drain', number, `node ${name} hands over its slots and moves its ${count(users.length)}`);
       case 'left': {
-        const served = this.#usersBeforeDrain.get(number) ?? 0;
+        const served = this.#usersBeforeDrain.get(number);
+        // the node was drained from outside the demo, for example with `halod drain`
+        if (served === undefined) return this.#add('left', number, `node ${name} has left`);
         const except = users.length === 0 ? '' : `, except ${users.length}`;
         return this.#add('left', number, `node ${name} has left; its ${count(served)} had already moved${except}`);
       }
       case 'killed':
         if (!this.#killedOnPurpose.has(number)) this.#add('trouble', number, `node ${name} ended with ${exit}`);
     }
+  }
+
+  /** An operator has kicked or disconnected the user, for example in the console. */
+  onUserRemoved(name: string, room: string): void {
+    this.#add('removed', 0, `an operator removed user ${name} from #${room}`);
   }
 
   /** `node`: 0 if the user has left the demo, and so is no longer waited for. */

@@ -66,7 +66,7 @@ async function run(options: DemoOptions): Promise<void> {
     options: [...NODE_FLAGS, '--assets', PAGE],
     onChange: (node, exit) => incidents.onNodeChange(node, exit, people.servedBy(node.number)),
   });
-  const people = new People(options.users, fleet, ledger, (name, node) => incidents.onUserConnected(name, node));
+  const people = new People(options.users, fleet, ledger, incidents);
   const startedAt = performance.now();
   for (let i = 0; i < options.nodes; i++) await fleet.start();
   // publishes what no user says: who joins or leaves, and the state for the page
@@ -74,13 +74,14 @@ async function run(options: DemoOptions): Promise<void> {
   const talk = new Talk(feed, people, announcer, options.speed);
   const control = await startControl({
     urls: () => fleet.urls(),
-    add: async () => void (await fleet.start()),
+    add: () => fleet.add(),
     drain: (node) => fleet.drain(node),
     kill: (node) => {
       incidents.onKill(fleet.checkRemovable(node), people.servedBy(node));
       fleet.kill(node);
     },
     setUsers: (users) => {
+      fleet.followLoad();
       people.wanted = Math.min(USERS_MAX, Math.max(USERS_MIN, users));
       talk.perSecond = (options.speed * people.wanted) / options.users;
     },
@@ -100,6 +101,8 @@ async function run(options: DemoOptions): Promise<void> {
     const state: Pulse = {
       rooms: feed.rooms,
       nodes: fleet.nodes(),
+      starting: fleet.starting,
+      minimum: fleet.minimum,
       users: people.list(),
       load: { users: people.wanted, perSecond: options.feed ? talk.perSecond : 0 },
       totals: ledger.totals(performance.now()),
@@ -109,9 +112,12 @@ async function run(options: DemoOptions): Promise<void> {
     announcer.publish(PULSE_CHANNEL, state).catch(() => {});
   }, PULSE_INTERVAL_MS);
   const scaler = new Scaler(fleet, {
-    min: 1,
+    get min() {
+      return fleet.minimum;
+    },
     max: NODES_MAX,
-    onDecision: (from, to, why) => incidents.onScaling(from, to, why),
+    onDecision: (from, to, why) =>
+      incidents.onScaling(from, to, to > from && to === fleet.minimum ? 'added by hand' : why),
     onError: (message) => print(message),
   });
   scaler.run();

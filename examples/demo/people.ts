@@ -5,6 +5,7 @@
  */
 import { type Client, connect } from '../../lib/client/index.js';
 import type { Fleet } from './fleet.js';
+import type { Incidents } from './incidents.js';
 import type { Ledger } from './ledger.js';
 import { type ChatData, type PulseUser, roomChannel } from './page/pulse.js';
 
@@ -35,14 +36,13 @@ export class People {
   wanted: number;
   /** The name of the latest reader. */
   #lastReader = 0;
-  /** `node`: 0 when the user leaves. */
-  readonly #onConnected: (name: string, node: number) => void;
+  readonly #incidents: Incidents;
 
-  constructor(wanted: number, fleet: Fleet, ledger: Ledger, onConnected: (name: string, node: number) => void) {
+  constructor(wanted: number, fleet: Fleet, ledger: Ledger, incidents: Incidents) {
     this.wanted = wanted;
     this.#fleet = fleet;
     this.#ledger = ledger;
-    this.#onConnected = onConnected;
+    this.#incidents = incidents;
   }
 
   list(): PulseUser[] {
@@ -85,7 +85,7 @@ export class People {
   }
 
   #getOrConnect(nick: string, room: string): Person {
-    const key = `${nick}\n${room}`;
+    const key = keyOf(nick, room);
     let person = this.#people.get(key);
     if (!person) {
       if (this.#people.size >= this.wanted) this.#removeQuietest();
@@ -98,15 +98,29 @@ export class People {
   #connect(name: string, room: string): Person {
     const client = connect(this.#fleet.urls(), { user: name });
     const messages = client.subscribe(roomChannel(room), { after: 'now' });
-    const ready = new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, CONNECT_TIMEOUT_MS);
-      messages.on('subscribed', () => {
-        clearTimeout(timer);
-        this.#ledger.join(name, room);
-        resolve();
-      });
+    const ready = Promise.withResolvers<void>();
+    setTimeout(ready.resolve, CONNECT_TIMEOUT_MS);
+    const person: Person = {
+      name,
+      room,
+      client,
+      ready: ready.promise,
+      node: 0,
+      lastNode: 0,
+      spokeAt: performance.now(),
+    };
+    let hasJoined = false;
+    messages.on('subscribed', () => {
+      hasJoined = true;
+      this.#ledger.join(name, room);
+      ready.resolve();
     });
-    const person: Person = { name, room, client, ready, node: 0, lastNode: 0, spokeAt: performance.now() };
+    // A user who was kicked or disconnected is owed no more messages. A speaker returns with the next line, unless banned.
+    messages.on('error', () => {
+      if (hasJoined) this.#incidents.onUserRemoved(name, room);
+      this.#remove(person);
+      ready.resolve();
+    });
     messages.on('message', (message) => {
       // messages of the page's viewers, and announcements, have no number
       const { n } = (message.data ?? {}) as ChatData;
@@ -121,16 +135,23 @@ export class People {
       person.node = this.#fleet.numberOf(state.url);
       if (person.lastNode !== 0 && person.lastNode !== person.node) this.#ledger.onMove();
       person.lastNode = person.node;
-      this.#onConnected(name, person.node);
+      this.#incidents.onUserConnected(name, person.node);
     });
     return person;
   }
 
   #removeQuietest(): void {
-    const [key, person] = [...this.#people].reduce((a, b) => (a[1].spokeAt < b[1].spokeAt ? a : b));
-    this.#people.delete(key);
-    this.#ledger.leave(person.name, person.room);
-    this.#onConnected(person.name, 0);
-    void person.client.close();
+    this.#remove([...this.#people.values()].reduce((a, b) => (a.spokeAt < b.spokeAt ? a : b)));
   }
+
+  #remove({ name, room, client }: Person): void {
+    this.#people.delete(keyOf(name, room));
+    this.#ledger.leave(name, room);
+    this.#incidents.onUserConnected(name, 0);
+    void client.close();
+  }
+}
+
+function keyOf(name: string, room: string): string {
+  return `${name}\n${room}`;
 }

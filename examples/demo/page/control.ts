@@ -2,6 +2,7 @@
  * Asks the demo's process to set the load, or to add, drain or kill a node. The port and the key are in the part of the page's
  * address after `#`, which browsers never send to a server. A page opened without that part can only watch.
  */
+import { showRefusal } from './trouble.js';
 
 const STORAGE_KEY = 'halod-demo-control';
 
@@ -22,12 +23,16 @@ export class Control {
     return new Control(`http://127.0.0.1:${match[1]}`, match[2]!);
   }
 
-  /** `action`: `add`, `drain/NODE`, `kill/NODE` or `load/USERS`. */
+  /** `action`: `add`, `drain/NODE`, `kill/NODE` or `load/USERS`. If it fails, the page says why. */
   async post(action: string): Promise<void> {
-    const response = await fetch(`${this.#url}/${action}`, {
-      method: 'POST',
-      headers: { authorization: `Bearer ${this.#key}` },
-    });
-    if (!response.ok) throw new Error(await response.text());
+    try {
+      const response = await fetch(`${this.#url}/${action}`, {
+        method: 'POST',
+        headers: { authorization: `Bearer ${this.#key}` },
+      });
+      if (!response.ok) showRefusal(await response.text());
+    } catch {
+      showRefusal('The demo does not answer. If you have restarted it, open the address that it printed.');
+    }
   }
 }

@@ -3,7 +3,16 @@
  * when the user moves. While no node serves the user, the dot waits inside the halo, the ring that shows the slots.
  */
 import { colourIndex, initials } from './palette.js';
-import { NODES_MAX, type NodeStatus, type PulseNode, type PulseUser } from './pulse.js';
+import {
+  GONE_SHOWN_MS,
+  NODES_MAX,
+  type NodeStatus,
+  type Pulse,
+  type PulseNode,
+  type PulseUser,
+  REMOVAL_RULE,
+  SERVING_MIN,
+} from './pulse.js';
 
 /** All dots have the largest of these sizes that fits, in pixels. Only the first has room for initials. */
 const DOT_SIZES = [32, 20, 14, 10, 6] as const;
@@ -16,8 +25,6 @@ const WAITING_STEP = 0.035;
 const WAITING_CIRCLES = 4;
 /** In place of a node's number, for users whom no node serves. */
 const NO_NODE = 0;
-/** The card of a node that is gone stays this long, so that viewers see which one left. */
-const GONE_CARD_MS = 12_000;
 /** Name of the dot for the viewer of the page, who is one of the users. */
 export const VIEWER = 'you';
 
@@ -31,9 +38,9 @@ const STATUS_WORDS: Readonly<Record<NodeStatus, string>> = {
 
 export interface NodeActions {
   /** undefined if this page may not change the cluster. */
-  readonly add: (() => Promise<void>) | undefined;
-  readonly drain: (node: number) => Promise<void>;
-  readonly kill: (node: number) => Promise<void>;
+  readonly add: (() => void) | undefined;
+  readonly drain: (node: number) => void;
+  readonly kill: (node: number) => void;
 }
 
 interface Card {
@@ -62,13 +69,13 @@ export class Crowd {
     this.#dotLayer = stage.querySelector('#dots')!;
     this.#addButton = stage.querySelector('#add')!;
     this.#actions = actions;
-    this.#addButton.addEventListener('click', () => void runFrom(this.#addButton, async () => actions.add?.()));
+    this.#addButton.addEventListener('click', () => runFrom(this.#addButton, () => actions.add?.()));
     new ResizeObserver(() => this.#placeDots()).observe(stage);
   }
 
   /** `slotCounts`: by id of the owner. `servingUrl`: URL of the node that serves this page. */
   show(
-    nodes: readonly PulseNode[],
+    { nodes, starting }: Pulse,
     users: readonly PulseUser[],
     slotCounts: ReadonlyMap<string, number>,
     allSlots: number,
@@ -91,19 +98,20 @@ export class Crowd {
       setText(card.element, '.people', countOf(users.filter((user) => user.node === node.number).length, 'user'));
       card.element.querySelector<HTMLElement>('.share i')!.style.transform =
         `scaleX(${allSlots === 0 ? 0 : owned / allSlots})`;
-      const canLeave = this.#actions.add !== undefined && node.status === 'serving' && serving.length > 2;
+      const canLeave = this.#actions.add !== undefined && node.status === 'serving' && serving.length > SERVING_MIN;
       for (const button of [card.drain, card.kill]) {
         button.disabled = !canLeave;
-        button.title = serving.length <= 2 ? 'the last two nodes must stay, because each message has two copies' : '';
+        button.title = serving.length <= SERVING_MIN ? REMOVAL_RULE : '';
       }
-      if (card.goneAt > 0 && now - card.goneAt > GONE_CARD_MS) {
+      if (card.goneAt > 0 && now - card.goneAt > GONE_SHOWN_MS) {
         card.element.remove();
         this.#cards.delete(node.number);
       }
     }
-    this.#addButton.disabled = this.#actions.add === undefined || serving.length >= NODES_MAX;
-    this.#addButton.title =
-      this.#actions.add === undefined ? 'to change the cluster, open the address that the demo printed' : '';
+    const isFull = serving.length + starting >= NODES_MAX;
+    this.#addButton.disabled = this.#actions.add === undefined || starting > 0 || isFull;
+    this.#addButton.title = isFull ? `The demo runs at most ${NODES_MAX} nodes.` : '';
+    setText(this.#stage, '#add', starting > 0 ? 'Starting…' : '+ Add a node');
     this.#users = users;
     this.#placeDots();
   }
@@ -133,10 +141,10 @@ export class Crowd {
     const buttons = tag('div', 'buttons');
     const drain = tag('button') as HTMLButtonElement;
     drain.textContent = 'Drain';
-    drain.addEventListener('click', () => void runFrom(drain, () => this.#actions.drain(node.number)));
+    drain.addEventListener('click', () => runFrom(drain, () => this.#actions.drain(node.number)));
     const kill = tag('button', 'kill') as HTMLButtonElement;
     kill.textContent = 'kill −9';
-    kill.addEventListener('click', () => void runFrom(kill, () => this.#actions.kill(node.number)));
+    kill.addEventListener('click', () => runFrom(kill, () => this.#actions.kill(node.number)));
     drain.type = 'button';
     kill.type = 'button';
     buttons.append(drain, kill);
@@ -223,14 +231,10 @@ function placeInCard(box: DOMRect, index: number, size: number): { x: number; y:
   return { x: box.left + (index % columns) * step, y: box.top + y };
 }
 
-/** Disables the button until the next update of the page, and shows an error as its tooltip. */
-async function runFrom(button: HTMLButtonElement, action: () => Promise<void>): Promise<void> {
+/** Disables the button until the next update of the page. */
+function runFrom(button: HTMLButtonElement, action: () => void): void {
   button.disabled = true;
-  try {
-    await action();
-  } catch (error) {
-    button.title = error instanceof Error ? error.message : String(error);
-  }
+  action();
 }
 
 function tag(name: string, className = ''): HTMLElement {

@@ -21,7 +21,11 @@ export class LoadSlider {
     input.addEventListener('input', () => {
       this.#showUsers(input.valueAsNumber);
       this.#timer ??= setTimeout(async () => {
-        await control?.post(`load/${input.value}`).catch(() => {});
+        // the slider may move on while a value is on its way
+        for (let sent = ''; sent !== input.value;) {
+          sent = input.value;
+          await control?.post(`load/${sent}`);
+        }
         this.#timer = undefined;
       }, SEND_INTERVAL_MS);
     });

@@ -9,10 +9,19 @@ import { Halo } from './halo.js';
 import { LoadSlider } from './load.js';
 import { isResting } from './motion.js';
 import { colourIndex } from './palette.js';
-import { type ChatData, PULSE_CHANNEL, type Pulse, type PulseNode, roomChannel } from './pulse.js';
+import {
+  type ChatData,
+  PULSE_CHANNEL,
+  type Pulse,
+  type PulseNode,
+  REMOVAL_RULE,
+  roomChannel,
+  SERVING_MIN,
+} from './pulse.js';
 import { RoomView } from './rooms.js';
 import { startTheme } from './theme.js';
 import { showEvents, showTotals } from './totals.js';
+import { onUpdate, onUpdatesEnded, watchForTrouble } from './trouble.js';
 
 type ClientModule = typeof import('../../../lib/client/index.js');
 
@@ -44,21 +53,18 @@ const control = Control.fromLocation();
 const halo = new Halo(byId('halo') as HTMLCanvasElement);
 const load = new LoadSlider(byId('users') as HTMLInputElement, control);
 const crowd = new Crowd(byId('stage'), {
-  add: control && (() => control.post('add')),
-  drain: async (node) => control?.post(`drain/${node}`),
-  kill: async (node) => control?.post(`kill/${node}`),
+  add: control && (() => void control.post('add')),
+  drain: (node) => void control?.post(`drain/${node}`),
+  kill: (node) => void control?.post(`kill/${node}`),
 });
 startTheme(byId('theme'), () => halo.forgetColours());
 
 const viewerNick = `guest-${Math.random().toString(36).slice(2, 6)}`;
 let pulse: Pulse | undefined;
 let cluster = (await (await fetch('/v1/cluster')).json()) as Cluster;
-const client = connect(
-  cluster.nodes.filter(({ state }) => state !== 'failed' && state !== 'left').map(({ url }) => url),
-  { user: viewerNick },
-);
 /** URL of the node that serves this page, or served it last; empty before the first connection. */
 let servingUrl = '';
+const client = connect([...nodeUrls()], { user: viewerNick });
 /** `slot` is -1 until `locate` has found it. */
 const rooms = new Map<string, { readonly view: RoomView; slot: number }>();
 
@@ -74,7 +80,10 @@ client.on('state', (state) => {
 
 const pulses = client.subscribe(PULSE_CHANNEL, { after: 'now' });
 pulses.on('message', (message) => {
+  // the console can publish anything to this channel
+  if (!Array.isArray(Object(message.data).rooms)) return;
   pulse = message.data as Pulse;
+  onUpdate();
   for (const room of pulse.rooms) if (!rooms.has(room)) openRoom(room);
   if (document.hidden) return;
   load.show(pulse.load);
@@ -82,6 +91,7 @@ pulses.on('message', (message) => {
   showEvents(byId('events'), pulse.events);
   showCluster();
 });
+pulses.on('error', onUpdatesEnded);
 
 function openRoom(room: string): void {
   const channel = roomChannel(room);
@@ -94,14 +104,16 @@ function openRoom(room: string): void {
   const openedAt = performance.now();
   subscription.on('message', (message) => {
     const data = chatOf(message.data, message.user);
-    view.add(data);
+    view.add(message.id, data);
     if (performance.now() - openedAt < HISTORY_LOAD_MS || isResting()) return;
     halo.flash(rooms.get(room)!.slot);
     crowd.showSpeaker(data.nick);
   });
   subscription.on('gap', (gap) => {
-    if (performance.now() - openedAt > HISTORY_LOAD_MS) view.addGap(gap.reason);
+    if (performance.now() - openedAt > HISTORY_LOAD_MS) view.addProblem(`messages are missing here (${gap.reason})`);
   });
+  subscription.on('deleted', ({ id }) => view.delete(id));
+  subscription.on('error', (error) => view.addProblem(`${error.message}; reload the page to join again`));
   void locate(room);
 }
 
@@ -135,14 +147,22 @@ function showCluster(): void {
   for (const { view, slot } of rooms.values()) if (slot >= 0) view.showOwner(members[owners[slot]!], slot);
   const slotCounts = new Map(nodes.map((node) => [node.id, node.slots]));
   const you = { name: VIEWER, room: '', node: pulse.nodes.find((node) => node.url === servingUrl)?.number ?? 0 };
-  crowd.show(pulse.nodes, [...pulse.users, you], slotCounts, slots, servingUrl || location.origin);
+  crowd.show(pulse, [...pulse.users, you], slotCounts, slots, servingUrl || location.origin);
   const live = pulse.nodes.filter(isUp).length;
   byId('node-count').textContent = String(live);
   byId('node-word').textContent = live === 1 ? 'node' : 'nodes';
   byId('slot-count').textContent = `${slots.toLocaleString('en')} slots`;
+  byId('hint').textContent = hintFor(pulse);
   // without the details after the colon
-  byId('needed-nodes').textContent = cluster.wanted.load.why.replace(/:.*/, '');
+  byId('needed-nodes').textContent = pulse.minimum > 1 ? '' : cluster.wanted.load.why.replace(/:.*/, '');
   showStatus(byId('status').dataset['state'] ?? '');
+}
+
+/** Explains disabled buttons in text, because a phone shows no tooltips. */
+function hintFor({ nodes, minimum }: Pulse): string {
+  if (!control) return 'To change the cluster, open the address that the demo printed.';
+  if (nodes.filter(({ status }) => status === 'serving').length <= SERVING_MIN) return REMOVAL_RULE;
+  return minimum > 1 ? `${minimum} nodes stay until you move the slider.` : 'More users need more nodes.';
 }
 
 function showStatus(state: string): void {
@@ -153,10 +173,15 @@ function showStatus(state: string): void {
     state === 'connected' && servingUrl !== '' ? `on ${node ? `node ${node.name}` : new URL(servingUrl).host}` : state;
 }
 
-/** Asks the node that serves this page, then others until one answers. */
+/** The nodes that may be up, beginning with the one that serves this page. */
+function nodeUrls(): Set<string> {
+  const members = cluster.nodes.filter(({ state }) => state !== 'failed' && state !== 'left');
+  const urls = [...(pulse?.nodes ?? []).filter(isUp), ...members].map(({ url }) => url);
+  return new Set(servingUrl === '' ? urls : [servingUrl, ...urls]);
+}
+
 async function ask<T>(path: string): Promise<T | undefined> {
-  const others = (pulse?.nodes ?? []).filter(isUp).map((node) => node.url);
-  for (const url of new Set([servingUrl || location.origin, ...others])) {
+  for (const url of nodeUrls()) {
     try {
       const response = await fetch(url + path, { signal: AbortSignal.timeout(1_500) });
       if (response.ok) return (await response.json()) as T;
@@ -184,3 +209,4 @@ async function watchCluster(): Promise<void> {
 }
 
 void watchCluster();
+void watchForTrouble(nodeUrls);

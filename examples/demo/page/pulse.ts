@@ -28,6 +28,11 @@ export interface PulseUser {
 
 /** The demo starts at most this many nodes. */
 export const NODES_MAX = 6;
+/** The page's buttons leave at least this many nodes. */
+export const SERVING_MIN = 2;
+export const REMOVAL_RULE = 'To drain or kill a node, add nodes until there are three.';
+/** The card of a node that is gone stays this long, so that viewers see which one left. */
+export const GONE_SHOWN_MS = 6_000;
 /** The slider's minimum and maximum. */
 export const USERS_MIN = 20;
 export const USERS_MAX = 240;
@@ -58,7 +63,7 @@ export interface PulseTotals {
 export interface PulseEvent {
   /** Milliseconds since 1970. */
   readonly time: number;
-  readonly kind: 'start' | 'kill' | 'drain' | 'recovered' | 'left' | 'scale' | 'trouble';
+  readonly kind: 'start' | 'kill' | 'drain' | 'recovered' | 'left' | 'scale' | 'removed' | 'trouble';
   /** Number of the node that the event is about; 0 for none. */
   readonly node: number;
   readonly text: string;
@@ -67,6 +72,10 @@ export interface PulseEvent {
 export interface Pulse {
   readonly rooms: readonly string[];
   readonly nodes: readonly PulseNode[];
+  /** The number of nodes that do not serve yet. */
+  readonly starting: number;
+  /** This many nodes stay until the slider moves; 1 unless nodes were added by hand. */
+  readonly minimum: number;
   readonly users: readonly PulseUser[];
   readonly load: PulseLoad;
   readonly totals: PulseTotals;

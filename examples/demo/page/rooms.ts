@@ -27,8 +27,9 @@ export class RoomView {
     this.element.append(header, this.#list, this.#form(name, publish));
   }
 
-  add(data: ChatData): void {
+  add(id: string, data: ChatData): void {
     const item = document.createElement('li');
+    item.dataset['id'] = id;
     const hasSameAuthor = data.nick === this.#lastNick && data.action !== true;
     item.className = `said${hasSameAuthor ? ' more' : ''}${data.action === true ? ' action' : ''}`;
     if (data.nick === NO_AUTHOR) {
@@ -43,11 +44,21 @@ export class RoomView {
     this.#append(item);
   }
 
-  /** Shows that messages are missing. */
-  addGap(reason: string): void {
+  /** `id`: null for all messages. */
+  delete(id: string | null): void {
+    for (const item of this.#list.querySelectorAll('li')) {
+      if (id !== null && item.dataset['id'] !== id) continue;
+      // the next line may have relied on this one to name its author
+      item.nextElementSibling?.classList.remove('more');
+      item.remove();
+    }
+    this.#lastNick = '';
+  }
+
+  addProblem(text: string): void {
     const item = document.createElement('li');
-    item.className = 'said gap';
-    item.append(textElement('p', `messages are missing here (${reason})`));
+    item.className = 'said problem';
+    item.append(textElement('p', text));
     this.#lastNick = '';
     this.#append(item);
   }
@@ -80,9 +91,9 @@ export class RoomView {
       const text = input.value.trim();
       if (text === '') return;
       input.value = '';
-      publish(text).catch((error: unknown) => {
-        input.value = text;
-        input.placeholder = error instanceof Error ? error.message : String(error);
+      publish(text).catch((error: Error) => {
+        input.value ||= text;
+        this.addProblem(`not sent: ${error.message}`);
       });
     });
     return form;
