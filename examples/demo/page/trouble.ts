@@ -59,8 +59,9 @@ async function findCause(urls: Iterable<string>): Promise<string> {
         signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
       });
       if (response.ok) return 'The cluster accepts publishes, but this page is waiting for the demo to send its state.';
-      const { error } = (await response.json()) as { error: { message: string } };
-      return `The cluster refuses publishes: ${error.message}.`;
+      const { error } = (await response.json()) as { error: { code: string; message: string } };
+      const cause = error.code === 'copies' ? 'too few nodes are up to store two copies of a message' : error.message;
+      return `The cluster refuses publishes: ${cause}.`;
     } catch {
       // the next node may answer
     }
