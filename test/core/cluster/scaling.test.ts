@@ -50,6 +50,7 @@ test('all nodes agree on the number of wanted nodes, which follows the number of
   for (const { session } of sessions) session.onClosed(cluster.now);
   cluster.run(fallMs - 5_000);
   t.deepEqual(wanted(), [5], 'the load may come back');
+  t.regex(cluster.nodes[0]!.core.cluster().wanted.why, /^the load needed 5 nodes a short while ago: clients at 0 %/);
   cluster.run(15_000);
   t.deepEqual(wanted(), [2], 'each message has two copies');
   t.is(cluster.nodes[0]!.core.cluster().wanted.load.nodes, 1, 'the load alone needs one node');

@@ -25,9 +25,11 @@ export function explain(finding: Finding, nodesMin = 1): string {
 }
 
 function summary({ nodes, live, copies, uses }: Finding, nodesMin: number): string {
-  if (nodes > live) return `too much for ${nodesText(live)}`;
+  const isTooMuch = neededNodes(uses, copies) > live;
+  if (nodes > live)
+    return isTooMuch ? `too much for ${nodesText(live)}` : `the load needed ${nodes} nodes a short while ago`;
   if (nodes < live) return `${nodesText(nodes)} would have been enough for a while`;
-  if (neededNodes(uses, copies) > live) return `too much for ${nodesText(live)}, if it lasts`;
+  if (isTooMuch) return `too much for ${nodesText(live)}, if it lasts`;
   const enough = Math.max(nodesMin, neededNodes(uses, copies, FILL_AFTER_SHRINKING));
   return enough < live ? `the load fits, and ${nodesText(enough)} will do if it stays this low` : 'the load fits';
 }
