@@ -41,6 +41,6 @@ export class LoadSlider {
   #showUsers(users: number): void {
     const perSecond = users * this.#rate;
     this.#input.style.setProperty('--filled', String((users - USERS_MIN) / (USERS_MAX - USERS_MIN)));
-    this.#text.textContent = `${users} users, ${perSecond.toFixed(perSecond < 10 ? 1 : 0)} messages a second`;
+    this.#text.textContent = `${users} users, ${perSecond.toFixed(perSecond < 10 ? 1 : 0)} messages/s`;
   }
 }

@@ -11,6 +11,7 @@ import { isResting } from './motion.js';
 import { colourIndex } from './palette.js';
 import {
   type ChatData,
+  NODES_MAX,
   PULSE_CHANNEL,
   type Pulse,
   type PulseNode,
@@ -161,8 +162,10 @@ function showCluster(): void {
 /** Explains disabled buttons in text, because a phone shows no tooltips. */
 function hintFor({ nodes, minimum }: Pulse): string {
   if (!control) return 'To change the cluster, open the address that the demo printed.';
-  if (nodes.filter(({ status }) => status === 'serving').length <= SERVING_MIN) return REMOVAL_RULE;
-  return minimum > 1 ? `${minimum} nodes stay until you move the slider.` : 'More users need more nodes.';
+  const serving = nodes.filter(({ status }) => status === 'serving').length;
+  if (serving <= SERVING_MIN) return REMOVAL_RULE;
+  if (minimum > 1) return `${minimum} nodes stay until you move the slider.`;
+  return serving >= NODES_MAX ? `The demo runs at most ${NODES_MAX} nodes.` : 'More users need more nodes.';
 }
 
 function showStatus(state: string): void {
