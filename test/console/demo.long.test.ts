@@ -15,51 +15,64 @@ import { LAPTOP, launch, offScreen, openPage, PHONE, readsLeftToRight } from './
 const MAIN = fileURLToPath(new URL('../../examples/demo/main.js', import.meta.url));
 const SERVING = '.card[data-status="serving"]';
 
-testWithChromium(
-  'whichever buttons a visitor presses, the chat goes on and no message is missing or repeated',
-  async (t) => {
-    const demo = spawn(process.execPath, [MAIN, '--port', '0', '--users', '20', '--speed', '2'], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    const ended = once(demo, 'close');
-    let summary = '';
-    const address = new Promise<string>((resolve) => {
-      createInterface({ input: demo.stdout }).on('line', (line) => {
-        const match = /Open {2}(\S+)/.exec(line);
-        if (match) resolve(match[1]!);
-        if (line.includes('published,')) summary = line;
-      });
-    });
-    const browser = await launch();
-    try {
-      const { page, errors } = await openPage(browser, await address);
-      await recordEvents(page);
-      await showsOneNodeAndTheRooms(t, page);
-      await showsAnyMessageAsText(t, page);
-      await page.fill('#users', '100');
-      await untilServing(page, 3);
-      await addsOneNodeThatStays(t, page);
-      await fitsEachScreen(t, page);
-      t.deepEqual(errors, []);
-      await restsWithReducedMotion(t, page);
-      await owesNothingToRemovedUsers(t, page);
-      await shrinksAfterTwoKills(t, page);
-      // the load needs neither of these nodes
-      await addsOneNodeThatStays(t, page);
-      await addsOneNodeThatStays(t, page);
-      await saysWhyPublishesAreRefused(t, page, demo);
-      await page.reload();
-      await page.locator('.said').first().waitFor();
-      demo.kill('SIGTERM');
-      await page.locator('#trouble', { hasText: 'No node answers' }).waitFor();
-    } finally {
-      await browser.close();
-      demo.kill('SIGTERM');
-      await ended;
-    }
-    t.regex(summary, /, 0 missing, 0 repeated,/);
-  },
+testWithChromium('whichever buttons a visitor presses, the chat goes on and no message is missing or repeated', (t) =>
+  withDemo(t, 1, async (page, errors) => {
+    await recordEvents(page);
+    await showsOneNodeAndTheRooms(t, page);
+    await showsAnyMessageAsText(t, page);
+    await page.fill('#users', '100');
+    await untilServing(page, 3);
+    await addsOneNodeThatStays(t, page);
+    await fitsEachScreen(t, page);
+    t.deepEqual(errors, []);
+    await restsWithReducedMotion(t, page);
+    await owesNothingToRemovedUsers(t, page);
+    await shrinksAfterTwoKills(t, page);
+    // the load does not need this node
+    await addsOneNodeThatStays(t, page);
+    await page.reload();
+    await page.locator('.said').first().waitFor();
+  }),
 );
+
+testWithChromium('the page says why it stands still while publishes are refused, and once the demo has ended', (t) =>
+  withDemo(t, 3, async (page, _, demo) => {
+    await page.emulateMedia({ reducedMotion: 'reduce' });
+    await page.locator('.said').first().waitFor();
+    await saysWhyPublishesAreRefused(t, page, demo);
+    demo.kill('SIGTERM');
+    await page.locator('#trouble', { hasText: 'No node answers' }).waitFor();
+  }),
+);
+
+/** Runs the demo with this many nodes at first, and requires that no message is missing or repeated at its end. */
+async function withDemo(
+  t: ExecutionContext,
+  nodes: number,
+  visit: (page: Page, errors: string[], demo: ChildProcess) => Promise<void>,
+): Promise<void> {
+  const options = ['--port', '0', '--nodes', String(nodes), '--users', '20', '--speed', '2'];
+  const demo = spawn(process.execPath, [MAIN, ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(demo, 'close');
+  let summary = '';
+  const address = new Promise<string>((resolve) => {
+    createInterface({ input: demo.stdout }).on('line', (line) => {
+      const match = /Open {2}(\S+)/.exec(line);
+      if (match) resolve(match[1]!);
+      if (line.includes('published,')) summary = line;
+    });
+  });
+  const browser = await launch();
+  try {
+    const { page, errors } = await openPage(browser, await address);
+    await visit(page, errors, demo);
+  } finally {
+    await browser.close();
+    demo.kill('SIGTERM');
+    await ended;
+  }
+  t.regex(summary, /, 0 missing, 0 repeated,/);
+}
 
 async function showsOneNodeAndTheRooms(t: ExecutionContext, page: Page): Promise<void> {
   await page.locator('.said').first().waitFor();
