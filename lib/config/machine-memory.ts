@@ -1,4 +1,4 @@
-/** Fits the budgets for history and for slow clients to the machine, by the formula in docs/sizing.md. */
+/** Fits the budgets for history and for slow clients to the machine, by the formula in docs/sizing.md, without clients and patterns. */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { inheritedMemoryLimit } from './cgroup-memory.js';
