@@ -22,10 +22,10 @@ testWithChromium('whichever buttons a visitor presses, the chat goes on and no m
     await showsAnyMessageAsText(t, page);
     await page.fill('#users', '100');
     await untilServing(page, 3);
+    await restsWithReducedMotion(t, page);
     await addsOneNodeThatStays(t, page);
     await fitsEachScreen(t, page);
     t.deepEqual(errors, []);
-    await restsWithReducedMotion(t, page);
     await owesNothingToRemovedUsers(t, page);
     await shrinksAfterTwoKills(t, page);
     // the load does not need this node
