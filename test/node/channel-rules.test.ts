@@ -5,6 +5,7 @@ import { completeOptions } from '../../lib/config/complete.js';
 import { OptionError } from '../../lib/config/options.js';
 import { resolveOptions } from '../../lib/config/resolve.js';
 import type { Node } from '../../lib/node/node.js';
+import { emptyFolder } from '../compat/stored.js';
 import { call, post, startCluster, startNode, TestSocket, until } from './running.js';
 
 const range = (n: number): number[] => Array.from({ length: n }, (_, i) => i);
@@ -27,6 +28,23 @@ test('a channel follows the narrowest rule that matches its name, or else the se
   t.deepEqual(await publishAndRead(other!, 'value:long', 5), [4]);
   t.deepEqual(await publishAndRead(node!, 'room:long', 9), range(9).slice(1), 'the last 8');
   t.deepEqual(await publishAndRead(node!, 'room', 9), range(9).slice(5), 'the last 4');
+});
+
+test('a start is refused if a rule would newly take a shorter limit from a wider one that has not changed', async (t) => {
+  const data = await emptyFolder(t);
+  const historyWith = async (channels: Record<string, object>): Promise<unknown[]> => {
+    const node = await startNode(t, { data, channels: { '*:long': { history: 8 }, ...channels } });
+    const history = await publishAndRead(node, 'room:1', 3);
+    await node.close();
+    return history;
+  };
+  await historyWith({ '*': { history: 2 }, 'room:*': { history: 1_000 } });
+  await t.throwsAsync(historyWith({ '*': { history: 2 }, 'room:*': { presence: false } }), {
+    code: 'bad-option',
+    message: /"room:\*" would now take a shorter history from the rule "\*"/,
+  });
+  t.is((await historyWith({ '*': { history: 2 }, 'room:*': { history: 1_000 } })).length, 6);
+  for (const length of [4, 4, 3]) t.is((await historyWith({ '*': { history: length }, 'room:*': {} })).length, length);
 });
 
 test('a rule does not switch off the settings of another, in either order', async (t) => {

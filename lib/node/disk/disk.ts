@@ -10,6 +10,7 @@ import { describePostponedMemory, describeRaisedMemory } from './drop-reports.js
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
 import type { StoredFile } from './journal-reader.js';
 import { MembersFile } from './members-file.js';
+import { checkInheritedLimits } from './policy.js';
 import { RetentionFile } from './retention-file.js';
 
 /** Stored history gets this much room, so that even jobs alone are within a group's share of three quarters. */
@@ -40,6 +41,7 @@ export class Disk {
       const warn = (text: string): void => events.onWarning(text, /* isAlarm */ false);
       const members = await MembersFile.open(options.data, warn);
       const retention = await RetentionFile.open(options, warn);
+      checkInheritedLimits(options, retention.saved?.applied[0]?.rules ?? []);
       const fitted = options.historyMemory;
       const given = hasDefaultMemory && journal ? await memoryToKeep(fitted, journal, retention) : fitted;
       if (given > fitted) events.onWarning(describeRaisedMemory(fitted, given), true);

@@ -1,6 +1,7 @@
 /** Converts between the options for retention and the policy that nodes exchange. */
 import { createHash } from 'node:crypto';
 import { type ParsedChannelOptions, readChannelPatterns } from '../../config/channel-rules.js';
+import { OptionError } from '../../config/option-error.js';
 import type { ChannelOptions, NodeOptions } from '../../config/options.js';
 import { type ChannelRule, defaultBytesFor, type HistoryLimits } from '../../core/log/options.js';
 import { overlaps, settingOf } from '../../wire/channel-settings.js';
@@ -10,8 +11,15 @@ import { matches } from '../../wire/wildcards.js';
 export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'historyAgeMs' | 'channels'>;
 /** The rules of `--channels`, followed by one for `*` with the node's default limits. */
 type Rules = readonly RetentionRule[];
+type RuleLimit = Exclude<keyof RetentionRule, 'pattern'>;
 
 export const LIMIT_FLAGS = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
+const LIMIT_OF_SETTING = {
+  history: 'messages',
+  historyBytes: 'bytes',
+  historyAge: 'ageMs',
+  keyAge: 'keyAgeMs',
+} as const;
 /** The highest value that `historyBytes` accepts. The limit that `defaultBytesFor` derives for a rule may be higher. */
 const HISTORY_BYTES_MAX = 2 ** 30;
 
@@ -76,6 +84,30 @@ function valuesWithin<Name extends keyof ParsedChannelOptions>(
   return [...rulesFor(pattern, setting).map((rule) => rule[name]), settingOf(setting, pattern, name)];
 }
 
+/**
+ * Refuses a rule that would newly take a shorter limit from an unchanged wider rule, because that deletes stored data although
+ * no limit was lowered. In 1.0.0, rules took nothing from each other. `before` are the rules of the previous process.
+ * @throws OptionError
+ */
+export function checkInheritedLimits(options: RetentionOptions, before: Rules): void {
+  const given = readChannelPatterns(options.channels);
+  const { rules } = policyOf(options);
+  for (const [name, limit] of Object.entries(LIMIT_OF_SETTING) as [keyof typeof LIMIT_OF_SETTING, RuleLimit][]) {
+    const limitsIn = (all: Rules): Map<string, number> =>
+      new Map(all.slice(0, -1).map((rule) => [rule.pattern, rule[limit] ?? Number.POSITIVE_INFINITY]));
+    const [earlier, present] = [limitsIn(before), limitsIn(rules)];
+    for (const { pattern } of given) {
+      const wider = given.find((rule) => rule[name] !== undefined && matches(rule.pattern, pattern));
+      const isWiderUnchanged = wider !== undefined && present.get(wider.pattern) === earlier.get(wider.pattern);
+      if (isWiderUnchanged && present.get(pattern)! < (earlier.get(pattern) ?? 0))
+        throw new OptionError(
+          'channels',
+          `the channel rule "${pattern}" would now take a shorter ${name} from the rule "${wider.pattern}", which deletes stored data; set ${name} in "${pattern}" itself`,
+        );
+    }
+  }
+}
+
 /** The flags in which two policies differ. There are none if the rules of either are unknown. */
 export function differingFlags(a: RetentionPolicy, b: RetentionPolicy): string[] {
   if (a.rules === null || b.rules === null) return [];
@@ -110,8 +142,7 @@ export function longestOptions(own: RetentionOptions, others: readonly Rules[]):
 }
 
 function longestOf(rules: Rules): Omit<RetentionOptions, 'channels'> & { readonly keyAgeMs: number } {
-  const longest = (name: Exclude<keyof RetentionRule, 'pattern'>): number =>
-    Math.max(...rules.map((rule) => rule[name] ?? Number.POSITIVE_INFINITY));
+  const longest = (name: RuleLimit): number => Math.max(...rules.map((rule) => rule[name] ?? Number.POSITIVE_INFINITY));
   return {
     history: longest('messages'),
     historyBytes: Math.min(longest('bytes'), HISTORY_BYTES_MAX),
