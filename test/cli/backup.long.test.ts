@@ -12,7 +12,7 @@ import { freePort } from '../../bench/harness/servers.js';
 import { frameOf } from '../../lib/node/disk/records.js';
 import type { Node } from '../../lib/node/node.js';
 import { testWithBash } from '../needs.js';
-import { call, post, startCluster, startNode, startTogether, until } from '../node/running.js';
+import { call, post, startCluster, startNode, startTogether, until, untilSettled } from '../node/running.js';
 import { makeDirectory, recordsAt } from './backups.js';
 import { type Ended, type Running, run, start } from './running.js';
 
@@ -208,6 +208,33 @@ test.serial('with one of three nodes down a backup is whole, and names that node
   t.is(code, 0);
   t.regex(stderr, new RegExp(`missing: node ${nodes[2]!.id}.*is whole`, 's'));
   t.is(await countMessages(await restoredNode(t, file)), CHANNELS.length);
+});
+
+test('a backup is not whole while the node that stopped last has not returned, and names it', async (t) => {
+  const first = await freePort(3);
+  const seeds = [0, 1, 2].map((i) => `127.0.0.1:${first + i}`);
+  const directories = await Promise.all(seeds.map(() => makeDirectory(t)));
+  const startAt = (i: number) => startNode(t, { port: first + i, seeds, insecure: true, data: directories[i]! });
+  const nodes = await Promise.all([0, 1, 2].map(startAt));
+  await untilSettled(nodes);
+  const last = nodes[2]!;
+  const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const job = (): Promise<void> => {
+    started.resolve();
+    return finished.promise;
+  };
+  await last.consume('mail', { channels: ['job'] }, job).ready();
+  await last.publish('job', 1);
+  await started.promise;
+  const closing = nodes.map((node) => node.close());
+  await Promise.all(closing.slice(0, 2));
+  finished.resolve();
+  await closing[2];
+
+  const [early] = await Promise.all([0, 1].map(startAt));
+  const { stderr } = await run(['backup', await lastGoodFile(t), '--partial', '--node', early!.url]);
+  t.regex(stderr, new RegExp(`${last.id}.* has not returned since all nodes stopped`));
+  t.notRegex(stderr, /is whole/);
 });
 
 type Answer = (response: ServerResponse, frames: Buffer[], cluster: { iteration: string }) => void;

@@ -100,13 +100,14 @@ for (const count of [1, 2])
   });
 
 for (const count of [3, 5])
-  test(`no write is acknowledged alone while ${count} nodes without work of an app stop, one shortly after the other`, (t) => {
+  test(`no write is acknowledged alone while ${count} nodes stop and the last one waits for its clients`, (t) => {
     const cluster = clusterOf(count);
     const last = cluster.nodes.at(-1)!;
+    for (const user of 'abcdef') cluster.connect(last, user);
+    cluster.run(500);
     const sent = [];
     for (let step = 0; step < 100; step++) {
-      if (step === 10) for (const node of cluster.nodes.slice(0, -1)) node.core.drain(cluster.now);
-      if (step === 15) last.core.drain(cluster.now);
+      if (step === 10) for (const { core } of cluster.nodes) core.drain(cluster.now);
       if (last.core.state !== 'left') sent.push(...SEATS.map((seat) => cluster.publish(last, seat, `${step}`)));
       cluster.run(20);
     }
