@@ -101,6 +101,8 @@ export interface NodePorts {
   /** The wall clock of this machine, in milliseconds since 1970. It may be wrong, and may jump. */
   wallNow(): number;
   onStateChange(state: NodeState): void;
+  /** Asked when a joiner has fetched its slots. It takes them only if this is true. */
+  mayJoin?(): boolean;
   /** A draining node stays a member while this is true, so that its app can still use it. The host limits the time. */
   isAppBusy?(): boolean;
   /** Asked when a drain has handed everything over. The node keeps forwarding its app's calls while this is false. */

@@ -4,7 +4,9 @@
  * one turn of the event loop is sent at the end of that turn.
  */
 
+import { OptionError } from '../../config/option-error.js';
 import type { NodeOptions, SecretOption } from '../../config/options.js';
+import { formatBytes } from '../../config/values.js';
 import { describeEvent } from '../../core/cluster/events.js';
 import type { Core } from '../../core/core.js';
 import type { NodePorts } from '../../core/host/ports.js';
@@ -29,6 +31,7 @@ interface CoreRunPorts {
   readonly step: (act: (now: number) => void) => void;
   isAppBusy(): boolean;
   mayStop(): boolean;
+  onFailure(error: Error): void;
   /** Other nodes remember a later generation of this node. */
   onLaterGeneration(generation: Generation): void;
   /** An earlier process with this node's identity is still running. */
@@ -112,6 +115,22 @@ export class CoreRun {
     this.settings.renew({ ...options });
   }
 
+  /**
+   * Without a directory, a deploy to smaller machines would lose the jobs that do not fit, so its nodes stop before they own
+   * any. A node that is as large as its peers always joins, because it relieves a cluster that is too full.
+   */
+  #checkRoomForJobs(): boolean {
+    const { data, historyMemory } = this.#parts.options;
+    const isSmaller = data === '' && historyMemory < this.settings.peersMemory;
+    if (!isSmaller || !this.core.channels.store.work.isRefusingExcessive) return true;
+    const sizes = `${formatBytes(historyMemory)}, and other nodes have ${formatBytes(this.settings.peersMemory)}`;
+    const cause = `the cluster's waiting jobs do not fit into this node, whose --history-memory is ${sizes}`;
+    this.#ports.onFailure(
+      new OptionError('historyMemory', `${cause}; give it more memory, or let the workers catch up first`),
+    );
+    return false;
+  }
+
   #corePorts(): NodePorts {
     const { node, stats, log, warnings, scheduler, usage, boundary, listeners, writes, trend, starter } = this.#parts;
     const { accessControl } = this.#parts;
@@ -158,6 +177,7 @@ export class CoreRun {
         // event listeners may call the core, so they must not run within its step
         setImmediate(() => node.emit('state', state));
       },
+      mayJoin: () => this.#checkRoomForJobs(),
       isAppBusy: () => this.#ports.isAppBusy(),
       mayStop: () => this.#ports.mayStop(),
       onDrainProgress: (progress) => {

@@ -114,6 +114,7 @@ export class NodeLifecycle {
       step: (act) => this.#step(act),
       isAppBusy: () => this.gracefulStop.isAppBusy,
       mayStop: () => this.gracefulStop.mayStop(),
+      onFailure: (error) => this.onFailure(error),
       onLaterGeneration: (generation) => this.#onLaterGeneration(generation),
       onOriginalFound: () => this.#onOriginalFound(),
     });

@@ -51,6 +51,8 @@ export interface MemberPolicies {
 export interface Announcement extends MemberPolicies {
   /** The other settings, by the name of their flag. Each has one digest of its value, or one for each of its secrets. */
   readonly settings: Readonly<Record<string, readonly string[]>>;
+  /** The sender's `--history-memory`. 1.0.0 does not send it. */
+  readonly historyMemory?: number;
   /** The cluster may have messages above 64 KiB, so each client needs a longer queue. */
   readonly hasLargeMessages?: boolean;
   /** The sender has a listener or a webhook for the event `unreached`, so all nodes have to look for such messages. */
@@ -70,7 +72,8 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   ]);
   const large = value['hasLargeMessages'] === true && { hasLargeMessages: true };
   const unreached = value['wantsUnreached'] === true && { wantsUnreached: true };
-  return { ...readMemberPolicies(value), settings: Object.fromEntries(settings), ...large, ...unreached };
+  const memory = 'historyMemory' in value && { historyMemory: uint(value['historyMemory']) };
+  return { ...readMemberPolicies(value), settings: Object.fromEntries(settings), ...memory, ...large, ...unreached };
 }
 
 /** @throws Error if the value is malformed */

@@ -28,6 +28,7 @@ export interface MemberSettingsPorts extends ClusterRetentionPorts {
 
 interface PeerSettings {
   readonly generation: number;
+  readonly historyMemory: number;
   digests: Announcement['settings'];
   /** Since when each secret has been in rotation between the two nodes. */
   readonly rotatingSince: Map<string, number>;
@@ -79,6 +80,11 @@ export class MemberSettings {
     return this.#retention.options;
   }
 
+  /** The largest `historyMemory` among the peers. */
+  get peersMemory(): number {
+    return Math.max(0, ...[...this.#peers.values()].map(({ historyMemory }) => historyMemory));
+  }
+
   /** For each setting, the number of live members that differ from this node. */
   countDiffering(): (readonly [setting: string, members: number])[] {
     const settings = this.#compareAllAndWarn(this.#ports.now());
@@ -89,7 +95,8 @@ export class MemberSettings {
     if (this.#digestedOptions === null) void this.#computeDigests();
     const large = this.#hasLargeMessages && { hasLargeMessages: true };
     const unreached = this.#ports.wantsUnreached() && { wantsUnreached: true };
-    return { ...this.#retention.export(this.#ports.now()), settings: this.#digests, ...large, ...unreached };
+    const own = { settings: this.#digests, historyMemory: this.#options.historyMemory };
+    return { ...this.#retention.export(this.#ports.now()), ...own, ...large, ...unreached };
   }
 
   /** Call it when the announcement has changed. */
@@ -107,8 +114,9 @@ export class MemberSettings {
 
   onAnnouncement({ id, generation }: LinkPeer, announcement: Announcement): void {
     if (announcement.hasLargeMessages) this.#allowLargeMessages();
+    const { historyMemory = 0 } = announcement;
     if (this.#peers.get(id)?.generation !== generation)
-      this.#peers.set(id, { generation, digests: {}, rotatingSince: new Map(), warnings: [] });
+      this.#peers.set(id, { generation, historyMemory, digests: {}, rotatingSince: new Map(), warnings: [] });
     this.#peers.get(id)!.digests = announcement.settings;
     this.#retention.learn(announcement, id, this.#ports.now());
     this.#check();
