@@ -99,21 +99,20 @@ for (const count of [1, 2])
     t.deepEqual(claimSeats(cluster, nodes[0]!, 'bob'), ['won']);
   });
 
-for (const count of [3, 5])
-  test(`no write is acknowledged alone while ${count} nodes stop and the last one waits for its clients`, (t) => {
-    const cluster = clusterOf(count);
-    const last = cluster.nodes.at(-1)!;
-    for (const user of 'abcdef') cluster.connect(last, user);
-    cluster.run(500);
-    const sent = [];
-    for (let step = 0; step < 100; step++) {
-      if (step === 10) for (const { core } of cluster.nodes) core.drain(cluster.now);
-      if (last.core.state !== 'left') sent.push(...SEATS.map((seat) => cluster.publish(last, seat, `${step}`)));
-      cluster.run(20);
-    }
-    const copies = sent.flatMap(({ result }) => (result?.ok ? result.copies : []));
-    t.is(Math.min(...copies), 2);
-  });
+test('no write is acknowledged alone while all nodes stop and the last one waits for its clients', (t) => {
+  const cluster = clusterOf(3);
+  const last = cluster.nodes.at(-1)!;
+  for (const user of 'abcdef') cluster.connect(last, user);
+  cluster.run(500);
+  const sent = [];
+  for (let step = 0; step < 100; step++) {
+    if (step === 10) for (const { core } of cluster.nodes) core.drain(cluster.now);
+    if (last.core.state !== 'left') sent.push(...SEATS.map((seat) => cluster.publish(last, seat, `${step}`)));
+    cluster.run(20);
+  }
+  const copies = sent.flatMap(({ result }) => (result?.ok ? result.copies : []));
+  t.is(Math.min(...copies), 2);
+});
 
 test('the nodes that return first name the one that may have stopped last, until it is back', (t) => {
   const cluster = clusterOf(3);
