@@ -31,7 +31,7 @@ export function mismatchOf(group: string, actual: ChannelChoice, expected: Chann
   const reads = more.length === 0 ? first : `${first} and ${more.length} more`;
   return new HalodError(
     'exists',
-    `the group ${group} reads other channels (${reads}); use another name, or delete it first`,
+    `the group ${group} reads other channels (${reads}); add a second group for further channels, because deleting this one discards its waiting jobs`,
   );
 }
 
