@@ -122,11 +122,11 @@ export class CoreRun {
   #checkRoomForJobs(): boolean {
     const { data, historyMemory } = this.#parts.options;
     const isSmaller = data === '' && historyMemory < this.settings.peersMemory;
-    if (!isSmaller || !this.core.channels.store.work.isRefusingExcessive) return true;
+    if (!isSmaller || this.core.channels.store.work.fitsMemory) return true;
     const sizes = `${formatBytes(historyMemory)}, and other nodes have ${formatBytes(this.settings.peersMemory)}`;
-    const cause = `the cluster's waiting jobs do not fit into this node, whose --history-memory is ${sizes}`;
+    const cause = `the cluster's keys and waiting jobs do not fit into this node, whose --history-memory is ${sizes}`;
     this.#ports.onFailure(
-      new OptionError('historyMemory', `${cause}; give it more memory, or let the workers catch up first`),
+      new OptionError('historyMemory', `${cause}; give it more memory, or first let workers catch up and remove keys`),
     );
     return false;
   }

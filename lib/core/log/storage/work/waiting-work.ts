@@ -96,6 +96,11 @@ export class WaitingWork {
     return this.#ofRefusing > Math.max(0, this.#bytesMax);
   }
 
+  /** Keys and the work of `refuse` groups, which must not be evicted, fit into the memory. */
+  get fitsMemory(): boolean {
+    return this.#ofRefusing <= this.#bytesMax;
+  }
+
   /**
    * The fraction of its allowed memory that the group uses. The allowance of a `refuse` group is reduced only by other
    * `refuse` groups.
@@ -129,7 +134,8 @@ export class WaitingWork {
   }
 
   #isFull(backlog: GroupBacklog): boolean {
-    return backlog.refuses && this.usedShareOf(backlog) >= this.#fullFrom;
+    // if keys take all the memory, even an empty group has no room
+    return backlog.refuses && (this.usedShareOf(backlog) >= this.#fullFrom || this.#bytesMax <= 0);
   }
 
   /** A group becomes full as soon as its work grows, but has room again only after this call. */
