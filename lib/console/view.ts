@@ -116,7 +116,7 @@ export function bindList(view: string, query: URLSearchParams) {
 }
 
 /** A change that the user has asked for. */
-export interface Action {
+export interface ConfirmedAction {
   /** The user must confirm this first. */
   readonly question: string;
   /** The label of the button that confirms it. */
@@ -128,7 +128,7 @@ export interface Action {
 }
 
 /** `actionFor` gets the value of the form's input. */
-export function bindAction(id: string, actionFor: (value: string) => Omit<Action, 'button'>): void {
+export function bindAction(id: string, actionFor: (value: string) => Omit<ConfirmedAction, 'button'>): void {
   const form = byId(id);
   form.addEventListener('submit', (event) => {
     event.preventDefault();
@@ -137,7 +137,7 @@ export function bindAction(id: string, actionFor: (value: string) => Omit<Action
   });
 }
 
-export function confirmAction(action: Action): void {
+export function confirmAction(action: ConfirmedAction): void {
   const dialog = byId<HTMLDialogElement>('confirm');
   show('question', action.question);
   show('confirmed', action.button);
@@ -147,7 +147,7 @@ export function confirmAction(action: Action): void {
 }
 
 /** Each action has a line of its own, because a slow one may end after a later one, or in another view. */
-async function runAction({ title, run }: Action): Promise<void> {
+async function runAction({ title, run }: ConfirmedAction): Promise<void> {
   removeFinishedOutcomes();
   const waiting = element('p.waiting', `${title}: waiting for the node…`);
   byId('outcome').append(waiting);
