@@ -127,8 +127,8 @@ export class Lifecycle {
     this.#prepareDeadline ??= now + LIFECYCLE_TIMES.prepareMs;
     this.#prepareDeadline = Math.max(this.#prepareDeadline, handover.progressAt + LIFECYCLE_TIMES.prepareMs);
     const isPrepared = handover.isPrepared && !presence.hasBacklog && !this.#awaitsRepair(now);
-    if (!isPrepared && now < this.#prepareDeadline) return;
-    if (this.#parts.deploys.mayTakeSlots(now) && this.#parts.ports.mayJoin?.() !== false) this.#becomeAlive(now);
+    const isDue = (isPrepared || now >= this.#prepareDeadline) && this.#parts.deploys.mayTakeSlots(now);
+    if (isDue && this.#parts.ports.mayJoin?.() !== false) this.#becomeAlive(now);
   }
 
   /** Until a damaged journal is repaired, the failure of any other node gives all readers a gap, so this node is not ready. */
