@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { plainError } from '../../../base/error-meanings.js';
 import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { NodeOptions } from '../../../config/options.js';
 import type { GroupStatus } from '../../../core/features/groups/calls.js';
 import type { WorkBatch } from '../../../core/features/groups/fetch.js';
 import type { GroupSettings } from '../../../core/features/groups/settings.js';
@@ -27,9 +28,13 @@ import { workMessageOf } from './work-messages.js';
 
 export interface GroupContext extends CoreAccess {
   readonly stats: Stats;
+  readonly options: NodeOptions;
   /** Only a node in an app has one. */
   readonly dataChoice?: DataChoice | undefined;
 }
+
+/** For this long after a cluster has started empty, its apps may still be creating their groups. */
+const STARTUP_MS = 60_000;
 
 const handlerScope: GroupLink['handlerScope'] = new AsyncLocalStorage();
 
@@ -50,9 +55,12 @@ export class GroupService {
   /** The lag is optional because counting it visits every waiting message, and a starting worker does not need it. */
   async put(name: string, fields: object, { withLag = false } = {}): Promise<GroupDefinition> {
     this.#context().dataChoice?.checkNewGroup();
-    const stored = this.#ask<GroupSettings>((core, answer, now) =>
-      core.putGroup(name, settingsFrom(fields), answer, now),
-    );
+    const stored = this.#ask<GroupSettings>((core, answer, now) => {
+      // sources do not wait for groups, so a cluster's first groups begin with the cluster
+      const followsSources =
+        this.#context().options.sources.length > 0 && core.clock.at(now) - core.clock.beganAt < STARTUP_MS;
+      core.putGroup(name, { ...settingsFrom(fields), ...(followsSources && { lookbackMs: STARTUP_MS }) }, answer, now);
+    });
     return inTime(stored.then((settings) => (withLag ? this.#info(name) : definitionOf(name, settings))));
   }
 

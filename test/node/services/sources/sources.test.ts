@@ -243,3 +243,16 @@ for (const [what, read, error] of [
     t.regex((await statusWhen(node, ({ state }) => state === 'retrying')).error!, error);
   });
 }
+
+test('the first groups of a cluster get what its source has published before they were created', async (t) => {
+  const list = new List();
+  list.add(0, 1);
+  const node = await startNode(t, { sources: [list.source()] });
+  const received = collect(node, 'out');
+  await until(() => received.length === 2);
+  const jobs: unknown[] = [];
+  const worker = node.consume('mail', { channels: ['out'] }, ({ data }) => void jobs.push(data));
+  await until(() => jobs.length === 2, 'the jobs');
+  await worker.close();
+  t.deepEqual(jobs, [0, 1]);
+});
