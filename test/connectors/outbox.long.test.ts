@@ -41,6 +41,14 @@ async function withRole(table: string, source: SourceOptions): Promise<SourceOpt
   return { ...source, url: queue().url.replace(/\/\/.*@/, `//${table}:x@`) } as SourceOptions;
 }
 
+/** Creates the table `outbox` in a new schema, and a role with the schema's name that may only read that table. */
+async function createInSchema(name: string): Promise<{ source: SourceOptions; asRole: SourceOptions }> {
+  await sql(`create schema ${name}; grant usage on schema ${name} to public; create role ${name} login password 'x'`);
+  const source = await create(`${name}.outbox`, { name });
+  await sql(`grant select on ${name}.outbox, ${name}.outbox_id_seq to ${name}`);
+  return { source, asRole: { ...source, url: queue().url.replace(/\/\/.*@/, `//${name}:x@`) } as SourceOptions };
+}
+
 /** Starts a node, and closes it once it has the order `n`. Resolves with all orders that it has published. */
 async function readUpTo(t: ExecutionContext, n: number, ...args: [SourceOptions, object?]): Promise<number[]> {
   const reader = await Embedded.start(t, ...args);
@@ -129,6 +137,57 @@ testWithServers('a source with a read-only role waits, and logs the SQL for each
   await followAdvice(reader, /run: GRANT SELECT, INSERT, UPDATE/);
   await statusWhen(reader.node, ({ error }) => error === null);
   t.is(reader.warnings.length, 3);
+});
+
+for (const [schema, obstacle, hide] of [
+  ['ungranted', 'a missing grant', ''],
+  [
+    'hidden',
+    'row-level security',
+    'grant all on hidden.halod_positions to hidden; alter table hidden.halod_positions enable row level security',
+  ],
+] as const) {
+  testWithServers(`a source waits for a position that ${obstacle} hides, and then continues there`, async (t) => {
+    const { source, asRole } = await createInSchema(schema);
+    await write(`${schema}.outbox`, 1, 2);
+    await readUpTo(t, 2, source);
+    await write(`${schema}.outbox`, 3);
+    await sql(hide);
+    const reader = await Embedded.start(t, asRole);
+    await followAdvice(reader, /the source waits.*; run: /);
+    t.deepEqual(await reader.upTo(3), [3]);
+  });
+}
+
+for (const creator of ['source', 'operator']) {
+  testWithServers(
+    `default grants do not open the position of a secured outbox, if the ${creator} creates it`,
+    async (t) => {
+      const schema = `by_${creator}`;
+      const { source, asRole } = await createInSchema(schema);
+      await sql(`create role ${schema}_visitor;
+      alter default privileges in schema ${schema} grant all on tables to ${schema}_visitor;
+      alter table ${schema}.outbox enable row level security;
+      create policy reads on ${schema}.outbox to ${schema} using (true)`);
+      await write(`${schema}.outbox`, 1);
+      const reader = await Embedded.start(t, creator === 'source' ? source : asRole);
+      if (creator === 'operator') await followAdvice(reader, /run: CREATE TABLE/);
+      await reader.upTo(1);
+      await reader.node.close();
+      await sql(`set local role ${schema}_visitor; delete from ${schema}.halod_positions`);
+      await write(`${schema}.outbox`, 2);
+      t.deepEqual(await readUpTo(t, 2, source), [2]);
+    },
+  );
+}
+
+testWithServers('a backup role can dump the position of an outbox without row-level security', async (t) => {
+  const { source, asRole } = await createInSchema('dumped');
+  await write('dumped.outbox', 1);
+  await readUpTo(t, 1, source);
+  await sql('grant pg_read_all_data to dumped');
+  const dump = execFileSync(postgresProgram('pg_dump'), ['--schema=dumped', (asRole as { url: string }).url]);
+  t.regex(String(dump), /COPY dumped.halod_positions/);
 });
 
 testWithServers('a read-only role is enough with a data directory, or with start: now', async (t) => {

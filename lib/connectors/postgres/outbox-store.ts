@@ -47,9 +47,9 @@ export class OutboxStore implements PositionStore {
     if (position.table !== this.#outbox.name) return true;
     const { cluster, source, deleteAfterMs } = this.#settings;
     const { readers, nowMs, access } = await this.#positions.read();
-    if (access === 'missing' || access === 'forbidden') {
+    if (access !== 'writable' && access !== 'creatable') {
       const deletion = deleteAfterMs === undefined ? '' : ', and deleteAfter deletes nothing';
-      this.#saveCaveat = `the role may not save the position, so ${riskWithoutPosition(this.#settings)}${deletion}; run: ${this.#positions.sqlToAllow(access)}`;
+      this.#saveCaveat = `the role may not save the position, so ${riskWithoutPosition(this.#settings)}${deletion}; run: ${await this.#positions.sqlToAllow()}`;
       return false;
     }
     if (access === 'creatable') await this.#positions.create();

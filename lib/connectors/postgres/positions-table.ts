@@ -1,7 +1,7 @@
 /** The table `halod_positions`, in the schema of an outbox. It has a row for each source that reads the outbox, in any cluster. */
 import type { PostgresConnection } from './postgres-connection.js';
 import type { SavedPosition } from './postgres-history.js';
-import type { OutboxTable } from './postgres-table.js';
+import { type OutboxTable, seesAllRows } from './postgres-table.js';
 
 export interface ReaderName {
   readonly cluster: string;
@@ -20,13 +20,18 @@ export interface StoredReader extends ReaderName {
 }
 
 export interface StoredReaders {
-  /** Empty if the table is missing, or the role may not read it. */
+  /** Empty if the table is missing or unreadable. */
   readonly readers: readonly StoredReader[];
   readonly nowMs: number;
-  /** `creatable`: the table is missing, and the role may create it. */
-  readonly access: 'writable' | 'creatable' | 'missing' | 'forbidden';
+  /**
+   * `creatable`: the table is missing, and the role may create it. `unreadable`: the table may have positions, but a
+   * missing grant or row-level security hides them.
+   */
+  readonly access: 'writable' | 'readable' | 'unreadable' | 'creatable' | 'missing';
 }
 
+/** Whether row-level security may hide rows of the table `t` from this role. */
+const HIDES_ROWS = `(row_security_active(t) and not (${seesAllRows('t')}))`;
 const COLUMNS =
   'outbox text, cluster text, source text, position json not null, read_times json, primary key (outbox, cluster, source)';
 
@@ -45,17 +50,18 @@ export class PositionsTable {
   async read(): Promise<StoredReaders> {
     const connection = this.#connection;
     const [facts] = await connection.query(`
-      select floor(extract(epoch from now()) * 1000), has_table_privilege(t, 'select'), case
+      select floor(extract(epoch from now()) * 1000), case
         when t is null and has_schema_privilege(${connection.literal(this.#outbox.schema)}::regnamespace::oid, 'create') then 'creatable'
         when t is null then 'missing'
-        when has_table_privilege(t, 'select') and has_table_privilege(t, 'insert') and has_table_privilege(t, 'update') then 'writable'
-        else 'forbidden' end
+        when not has_table_privilege(t, 'select') or ${HIDES_ROWS} then 'unreadable'
+        when has_table_privilege(t, 'insert') and has_table_privilege(t, 'update') then 'writable'
+        else 'readable' end
       from to_regclass(${connection.literal(this.name)}) t`);
-    const [nowMs, isReadable, access] = facts!;
+    const [nowMs, access] = facts!;
     const query = `
       select cluster, source, position, read_times, xmin from ${this.name}
       where outbox = ${connection.literal(this.#outbox.name)} order by cluster, source`;
-    const readers = (isReadable === 't' ? await connection.query(query) : []).map(
+    const readers = (access === 'writable' || access === 'readable' ? await connection.query(query) : []).map(
       ([cluster, source, position, readTimes, xmin]): StoredReader => ({
         cluster: cluster!,
         source: source!,
@@ -68,7 +74,7 @@ export class PositionsTable {
   }
 
   async create(): Promise<void> {
-    await this.#connection.query(`create table if not exists ${this.name} (${COLUMNS})`);
+    await this.#connection.query(this.#sqlToCreate((await this.#facts()).needsPolicy));
   }
 
   /** Returns the transaction that has written the row. */
@@ -83,15 +89,37 @@ export class PositionsTable {
   }
 
   /** The SQL with which an operator lets the role save its position. */
-  sqlToAllow(access: 'missing' | 'forbidden'): string {
-    const grant = `GRANT SELECT, INSERT, UPDATE ON ${this.name} TO ${this.#outbox.role}`;
-    return access === 'missing' ? `CREATE TABLE ${this.name} (${COLUMNS}); ${grant}` : grant;
+  async sqlToAllow(): Promise<string> {
+    const { role } = this.#outbox;
+    const { isMissing, needsPolicy } = await this.#facts();
+    const statements = [`GRANT SELECT, INSERT, UPDATE ON ${this.name} TO ${role}`];
+    if (isMissing) statements.unshift(this.#sqlToCreate(needsPolicy));
+    if (needsPolicy) statements.push(`CREATE POLICY ${role} ON ${this.name} TO ${role} USING (true)`);
+    return statements.join('; ');
   }
 
   /** The SQL with which an operator removes a source that no longer exists. */
   sqlToRemove({ cluster, source }: ReaderName): string {
     const key = [this.#outbox.name, cluster, source].map((value) => this.#connection.literal(value));
     return `DELETE FROM ${this.name} WHERE (outbox, cluster, source) = (${key.join(', ')})`;
+  }
+
+  /**
+   * A new table gets row-level security if the outbox has it, because default grants may open it to other roles. It does
+   * not always get it, because `pg_dump` then fails for a backup role without BYPASSRLS.
+   */
+  async #facts(): Promise<{ isMissing: boolean; needsPolicy: boolean }> {
+    const connection = this.#connection;
+    const [facts] = await connection.query(`
+      select t is null, case when t is null then relrowsecurity else ${HIDES_ROWS} end
+      from to_regclass(${connection.literal(this.name)}) t, pg_class
+      where oid = ${connection.literal(this.#outbox.name)}::regclass`);
+    return { isMissing: facts![0] === 't', needsPolicy: facts![1] === 't' };
+  }
+
+  #sqlToCreate(hasRowSecurity: boolean): string {
+    const create = `CREATE TABLE IF NOT EXISTS ${this.name} (${COLUMNS})`;
+    return hasRowSecurity ? `${create}; ALTER TABLE ${this.name} ENABLE ROW LEVEL SECURITY` : create;
   }
 }
 

@@ -93,7 +93,7 @@ select to_json(facts) from (
 ) facts`;
 
 /** Whether a policy shows this role all rows, and no other policy restricts that. */
-const seesAllRows = (table: string): string => `
+export const seesAllRows = (table: string): string => `
 select coalesce(bool_or(polpermissive and is_open) and bool_and(polpermissive or is_open), false)
 from (
   select polpermissive, coalesce(pg_get_expr(polqual, polrelid) = 'true', not polpermissive) as is_open from pg_policy

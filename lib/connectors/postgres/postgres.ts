@@ -80,8 +80,14 @@ export async function outboxConnector(table: string, settings: QueueSettings): P
       const ofCluster = given as SavedPosition | undefined;
       formerTable = ofCluster?.table;
       const { outbox, positions } = await connect(signal);
-      const stored = findReader((await positions.read()).readers, settings)?.position;
+      const { readers, access } = await positions.read();
+      const stored = findReader(readers, settings)?.position;
       const isKnown = ofCluster?.table === outbox.name;
+      // a first position that is chosen now would overwrite the hidden one as soon as the role may write
+      if (access === 'unreadable' && !isKnown && settings.needsStore)
+        throw new Error(
+          `the role may not read the saved position, so the source waits; run: ${await positions.sqlToAllow()}`,
+        );
       const position = positionOf(outbox, isKnown ? ofCluster : (stored ?? (await firstPosition(signal))));
       // the position is saved before any row is read, so that other sources leave the rows to this one
       if (!isKnown) yield { entries: [], position };
