@@ -110,7 +110,7 @@ const SITUATIONS: Record<string, (t: ExecutionContext, open: Open, library: UiLi
     let isHeld = true;
     const onPublish: CreateNodeOptions['onPublish'] = async (_who, _channel, data) => {
       await until(() => !isHeld, 'the release');
-      if (data === 'bad') throw new Error('refused');
+      return data !== 'bad';
     };
     const page = await open([list(null)], { onPublish });
     for (const n of [1, 2]) await page.node.publish('a', n);
