@@ -1,7 +1,7 @@
 /**
  * How far a client has really read, beyond the buffers of the system and of proxies. The node sends a numbered ping behind the
  * data, and the answer proves that the client has everything before it. Only a connection that carries ephemeral messages, or
- * messages whose receipt is awaited, has such an object.
+ * messages whose receipt is awaited, has such an object. So does a stream, which has no other pings.
  */
 
 import { EphemeralWindow, WINDOW_BYTES_MIN } from '../../../base/ephemeral-window.js';

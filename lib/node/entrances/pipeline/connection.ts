@@ -165,7 +165,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   #countEphemeral(bytes: number): void {
     if (!this.answersPings) return;
     this.#progress ??= new ReadProgress();
-    if (this.#progress.onEphemeral(bytes, this.context.now())) this.#pingBehindData();
+    if (this.#progress.onEphemeral(bytes, this.context.now())) this.pingBehindData();
   }
 
   #awaitReceipt(entry: Entry): void {
@@ -177,22 +177,24 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
     this.#progress.addReceipt(receipt);
   }
 
-  #pingBehindData(): void {
-    if (!this.isClosed) this.writePing(this.#progress!.nextPing(this.context.now()));
+  protected pingBehindData(): void {
+    this.#progress ??= new ReadProgress();
+    if (!this.isClosed) this.writePing(this.#progress.nextPing(this.context.now()));
   }
 
   /** For a transport that may lose the answer to a ping. */
   protected pingAgainAfter(ms: number): void {
-    if (this.#progress !== null && this.#progress.unansweredSince + ms <= this.context.now()) this.#pingBehindData();
+    if (this.#progress !== null && this.#progress.unansweredSince + ms <= this.context.now()) this.pingBehindData();
   }
 
   /** The client has read everything before the ping with this number. */
   onPong(number: number): void {
     if (this.#progress === null) return;
+    this.alive = true;
     const { unreached, now } = this.context;
     for (const receipt of this.#progress.onPong(number, now())) unreached.onReached(this.#user, receipt);
     this.#releaseValues();
-    if (this.#progress.needsPing) this.#pingBehindData();
+    if (this.#progress.needsPing) this.pingBehindData();
   }
 
   /** `chargedBytes`: charged to the quotas in place of the answer's real size. */
@@ -394,7 +396,7 @@ export abstract class ClientConnection<Context extends ConnectionContext = Conne
   /** This runs within a step of the core, so it must be fast and not throw. */
   override flush(): void {
     try {
-      if (this.#progress?.needsPing) this.#pingBehindData();
+      if (this.#progress?.needsPing) this.pingBehindData();
       super.flush();
       if (this.waitingBytes > 0) this.context.backlog.update(this);
     } catch (error) {

@@ -88,6 +88,7 @@ export class StreamConnection extends ClientConnection<StreamContext> {
   #lastPosition: string | null = null;
   readonly #hasMismatchedPosition: boolean;
   readonly #answersPings: boolean;
+  #isInFirstRound = true;
   /** Its name at the `PongRouter`; null until the first ping. */
   #name: string | null = null;
 
@@ -178,8 +179,10 @@ export class StreamConnection extends ClientConnection<StreamContext> {
   }
 
   ping(): void {
-    // the client does not answer heartbeats, so it never times out
-    this.alive = true;
+    // an answer costs a request, which a stream that has opened in this round is spared
+    if (this.#answersPings && !this.#isInFirstRound) this.pingBehindData();
+    else this.alive = true;
+    this.#isInFirstRound = false;
     if (!this.wantsHeartbeats) this.sendHeartbeat();
   }
 
@@ -203,6 +206,8 @@ export class StreamConnection extends ClientConnection<StreamContext> {
   }
 
   onPingTimeout(): void {
+    this.context.stats.closedSilent++;
+    this.logEnd('silent', 'the client did not answer a ping');
     this.#response.destroy();
   }
 

@@ -3,6 +3,7 @@
 import test from 'ava';
 import { WINDOW_BYTES_MIN } from '../../../../lib/base/ephemeral-window.js';
 import { connect, type Message } from '../../../../lib/client/index.js';
+import type { Pinger } from '../../../../lib/node/entrances/connections/pinger.js';
 import { ReadProgress } from '../../../../lib/node/entrances/connections/read-progress.js';
 import { TestLink } from '../../link.js';
 import { call, startCluster, startNode, TestSocket, TestStream, until } from '../../running.js';
@@ -100,7 +101,7 @@ test('a reader that keeps up gets all of a burst without keys that is larger tha
   );
 });
 
-test('a stream gets pings only if it answers them, and only behind ephemeral messages; a lost answer is asked for again', async (t) => {
+test('a new stream gets pings only if it answers them, and only behind ephemeral messages; a lost answer is asked for again', async (t) => {
   const [node, other] = await startCluster(t, 2, { relay: true, slots: 64 });
   const open = async (query: string) => {
     const stream = await TestStream.open(t, `${node!.url}/v1/subscribe?${query}`, { accept: 'text/event-stream' });
@@ -122,4 +123,27 @@ test('a stream gets pings only if it answers them, and only behind ephemeral mes
     status: 400,
     body: { error: { code: 'bad-request' } },
   });
+});
+
+test('the user of a stream that has stopped answering pings leaves, and the others stay', async (t) => {
+  const node = await startNode(t);
+  const open = async (query: string) => {
+    const stream = await TestStream.open(t, `${node.url}/v1/subscribe?channel=room&${query}`, {
+      accept: 'text/event-stream',
+    });
+    await until(() => stream.events.some(({ event }) => event === 'subscribed'));
+    return stream;
+  };
+  await open('user=plain');
+  await open('user=silent&pongs=1');
+  const answering = await open('user=answering&pongs=1');
+  const { pinger } = (node as unknown as { context: { pinger: Pinger } }).context;
+  for (let second = 0; second < 65; second++) {
+    pinger.tick();
+    const ping = answering.events.findLast(({ event }) => event === 'ping');
+    await call(node, ping ? `/v1/subscribe?hello=pong&id=${ping.data.id}` : '/livez');
+  }
+  const users = () => [...node.core.sessions.admitted].flatMap(({ user }) => user || []);
+  await until(() => users().length < 3, 'a session to end');
+  t.deepEqual(users(), ['plain', 'answering']);
 });
