@@ -91,9 +91,9 @@ test('bundled into one file, the client is smaller than 35.2 kB with its transpo
 });
 
 for (const [library, provider, someMax, allMax] of [
-  ['react', 'HalodProvider', 3_900, 7_000],
-  ['vue', 'HalodProvider', 4_700, 8_000],
-  ['svelte', 'provideHalod', 4_300, 7_500],
+  ['react', 'HalodProvider', 3_900, 7_250],
+  ['vue', 'HalodProvider', 4_700, 8_250],
+  ['svelte', 'provideHalod', 4_300, 7_750],
 ] as const) {
   test(`halod/${library} adds less than ${someMax} bytes, and less than ${allMax} with all hooks`, async (t) => {
     const { first } = await sizesOf(CLIENT);

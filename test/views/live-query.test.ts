@@ -51,6 +51,8 @@ class FakeSubscription extends Emitter<{ subscribed: { position: string }; messa
 /** A database, its outbox, a channel, an API and a page. Whatever takes time in reality waits in `#underWay`. */
 class World {
   fetches = 0;
+  /** While this is set, the browser answers each fetch with it. */
+  browserCache: Rows | undefined;
   readonly #random: SeededRandom;
   readonly #isInfinite: boolean;
   readonly #apply: typeof applyChange | undefined;
@@ -207,6 +209,8 @@ class World {
       queryKey,
       queryFn: (context: { pageParam?: unknown; signal: AbortSignal }) => {
         this.fetches++;
+        const cached = this.browserCache;
+        if (cached) return this.#ask(() => cached);
         // TanStack Query cancels a fetch at an unmount only if it has read the signal
         if (this.#random.chance(0.5)) void context.signal;
         return this.#ask(() =>
@@ -337,3 +341,43 @@ test.serial('steady messages without apply do not put off the fetch for more tha
   }
   t.is(world.fetches, 2);
 });
+
+for (const [when, readyState, loadEventStart] of [
+  ['before', 'interactive', 0],
+  ['during', 'complete', 1],
+] as const)
+  test.serial(`after the Back button, a fetch that begins ${when} the load event is repeated`, async (t) => {
+    const navigation = { type: 'back_forward', loadEventStart, loadEventEnd: 0 };
+    const document = { readyState };
+    const entries = mock.method(performance, 'getEntriesByType', () => [navigation]);
+    Object.assign(globalThis, { document });
+    t.teardown(() => {
+      entries.mock.restore();
+      Reflect.deleteProperty(globalThis, 'document');
+    });
+    for (const seed of [0, 1, 2, 3]) {
+      document.readyState = readyState;
+      Object.assign(navigation, { loadEventStart, loadEventEnd: 0 });
+      const world = new World(new SeededRandom(seed), { hasFaults: false });
+      world.browserCache = {};
+      world.commit();
+      world.publish();
+      mock.timers.tick(60_000);
+      world.mount();
+      for (let ms = 0; ms < 10_000; ms += 100) {
+        world.finishSomething();
+        await nextTurn();
+        mock.timers.tick(100);
+      }
+      t.true(world.fetches <= 5, 'the pauses grow while the page loads');
+
+      world.browserCache = undefined;
+      document.readyState = 'complete';
+      Object.assign(navigation, { loadEventStart: 1, loadEventEnd: 2 });
+      const { fetches } = world;
+      await world.settle();
+      t.deepEqual(world.shown, world.expected);
+      t.is(world.fetches, fetches + 1);
+      world.unmount();
+    }
+  });

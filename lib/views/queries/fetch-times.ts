@@ -5,9 +5,25 @@
 import { type Moment, nextMoment } from '../recent.js';
 import type { CachedQuery, QueryCache, QueryCacheEvent } from './tanstack.js';
 
+/** Stands for the start of a fetch whose answer may be of any age, because the browser may take it from its cache. */
+export const UNKNOWN: Moment = { order: -1, pageTime: 0, date: 0 };
+
+/** The page's navigation, if the browser has loaded the page from its history, as after the Back button. */
+function historyNavigation(): PerformanceNavigationTiming | undefined {
+  const entries = performance.getEntriesByType?.('navigation') as PerformanceNavigationTiming[] | undefined;
+  return entries?.find(({ type }) => type === 'back_forward');
+}
+
+/** Until the `load` event of such a page has ended, browsers answer requests from their cache without asking the server. */
+export function isLoadingFromHistory(): boolean {
+  const entry = historyNavigation();
+  // a page whose loading was stopped is complete, but may have no `load` event
+  return !!entry && (document.readyState !== 'complete' || entry.loadEventStart > entry.loadEventEnd);
+}
+
 /** Stands for the start of a fetch that was not observed, but is still running. */
 function pageStart(): Moment {
-  return { order: 0, pageTime: 0, date: Date.now() - performance.now() };
+  return historyNavigation() ? UNKNOWN : { order: 0, pageTime: 0, date: Date.now() - performance.now() };
 }
 
 interface Fetches {
@@ -78,7 +94,8 @@ export class FetchTimes {
     if (isFetched) loaded = running ?? loaded;
     if (isReplaced || (isWritten && !listeners)) loaded = undefined;
     // without a `queryFn`, the query waits for a fetch that a server has begun
-    if (action?.type === 'fetch') running = query.options.queryFn ? nextMoment() : pageStart();
+    if (action?.type === 'fetch')
+      running = query.options.queryFn && !isLoadingFromHistory() ? nextMoment() : pageStart();
     // the events of observers have no action, and come before the action that has caused them
     if (action) this.#fetches.set(query, { loaded, running: isReloading(query) ? running : undefined });
     const otherChange = isWritten ? 'written' : action?.type === 'error' ? 'failed' : 'other';

@@ -9,7 +9,7 @@ import type { Client, Message, Subscription } from '../../client/index.js';
 import { historySince, type Moment, msSince, nextMoment, onMissed, TRANSIT_MS } from '../recent.js';
 import { RenderBatch } from '../render-batch.js';
 import type { MessageTarget } from '../viewed-messages.js';
-import { FetchTimes, type QueryChange } from './fetch-times.js';
+import { FetchTimes, isLoadingFromHistory, type QueryChange, UNKNOWN } from './fetch-times.js';
 import type { CachedQuery, DataOfKey, Queries, TanStackClient } from './tanstack.js';
 
 /** The options of `useLiveUpdates`. `Key` is the type of the query's key, and `T` is the type of the messages' data. */
@@ -112,14 +112,14 @@ export class LiveQuery implements MessageTarget {
     const at = nextMoment();
     this.#forgetMessages();
     this.#lookingBackFrom = at;
-    const { loaded, running: fetchedAt = loaded } = this.#times.get(this.#query);
+    const { loaded, running: fetchedAt = loaded ?? UNKNOWN } = this.#times.get(this.#query);
     // a pattern has no `channel`, and no history
-    const messages = fetchedAt && channel ? await messagesSince(fetchedAt, client, channel) : undefined;
+    const messages = fetchedAt !== UNKNOWN && channel ? await messagesSince(fetchedAt, client, channel) : undefined;
     if (this.#lookingBackFrom !== at) return;
     this.#lookingBackFrom = undefined;
     this.#received.unshift(...(messages ?? []).map((message) => ({ message, at })));
     this.#appliedCount = 0;
-    this.#requireFetchAfter(messages ? fetchedAt! : at);
+    this.#requireFetchAfter(messages ? fetchedAt : at);
     this.#applyNew();
   }
 
@@ -130,7 +130,9 @@ export class LiveQuery implements MessageTarget {
       this.#requireFetchAfter(nextMoment());
     }
     if (change === 'new-data') {
-      this.#failures = this.#appliedCount = 0;
+      // the next fetch could be answered from the browser's cache too, so it waits as after a failure
+      this.#failures = isLoadingFromHistory() ? this.#failures + 1 : 0;
+      this.#appliedCount = 0;
       this.#applyNew();
     }
     this.#fetchIfOutdated();
@@ -204,7 +206,7 @@ export class LiveQuery implements MessageTarget {
   }
 
   get #isOutdated(): boolean {
-    const loadedAt = this.#times.get(this.#query).loaded?.order ?? -1;
+    const loadedAt = (this.#times.get(this.#query).loaded ?? UNKNOWN).order;
     return this.#knownFrom !== undefined && loadedAt < this.#knownFrom;
   }
 
