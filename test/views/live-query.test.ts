@@ -51,6 +51,7 @@ class FakeSubscription extends Emitter<{ subscribed: { position: string }; messa
 /** A database, its outbox, a channel, an API and a page. Whatever takes time in reality waits in `#underWay`. */
 class World {
   fetches = 0;
+  staleTimes: (number | 'static')[] = [0, Number.POSITIVE_INFINITY];
   /** While this is set, the browser answers each fetch with it. */
   browserCache: Rows | undefined;
   readonly #random: SeededRandom;
@@ -121,7 +122,7 @@ class World {
     if (this.#page) return;
     const queryClient = this.#queryClient;
     if (this.#random.chance(0.7)) queryHashOf({ queryClient, queryKey });
-    const options = { ...this.#options, staleTime: this.#random.pick([0, Number.POSITIVE_INFINITY]) };
+    const options = { ...this.#options, staleTime: this.#random.pick(this.staleTimes) };
     const Observer = (this.#isInfinite ? InfiniteQueryObserver : QueryObserver) as typeof QueryObserver;
     const observer = new Observer(queryClient, options as never);
     const leave = observer.subscribe(() => {});
@@ -260,6 +261,7 @@ test.serial('the cache always ends equal to the database', async (t) => {
   for (const seed of [...RARE_SEEDS, ...seeds]) {
     const random = new SeededRandom(seed);
     const world = new World(random, { isInfinite: random.chance(0.5), hasApply: random.chance(0.8) });
+    if (seed % 5 === 2) world.staleTimes = ['static'];
     const commitAndSend = (): void => {
       world.commit();
       world.publish();

@@ -226,7 +226,10 @@ export class LiveQuery implements MessageTarget {
       if (this.#isWritten) this.#isWritten = this.#mayBeUndone = false;
       if (!this.#isOutdated || this.#isFetching) return;
       const query = this.#query;
-      void this.#queries.invalidateQueries({ predicate: (other) => other === query }, { cancelRefetch: false });
+      // TanStack Query's own refetch would skip a query with `staleTime: 'static'`
+      void this.#queries.invalidateQueries({ predicate: (other) => other === query, refetchType: 'none' });
+      // a failure arrives as an event of the cache
+      if (query?.isActive()) query.fetch().catch(() => {});
     }, delayMs);
   }
 }

@@ -14,10 +14,7 @@ export interface Queries {
   isMutating(): number;
   defaultQueryOptions(options: { queryKey: readonly unknown[] }): { queryHash: string };
   setQueryData(queryKey: readonly unknown[], data: unknown, options: { updatedAt: number }): unknown;
-  invalidateQueries(
-    filters: { predicate(query: CachedQuery): boolean },
-    options: { cancelRefetch: boolean },
-  ): Promise<void>;
+  invalidateQueries(filters: { predicate(query: CachedQuery): boolean; refetchType: 'none' }): Promise<void>;
 }
 
 export interface QueryCache {
@@ -29,6 +26,9 @@ export interface QueryCache {
 export interface CachedQuery {
   readonly queryHash: string;
   readonly options: { readonly queryFn?: unknown };
+  /** Whether a component uses the query and has not disabled it. */
+  isActive(): boolean;
+  fetch(): Promise<unknown>;
   readonly state: {
     readonly data: unknown;
     readonly dataUpdatedAt: number;
