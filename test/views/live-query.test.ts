@@ -154,6 +154,15 @@ class World {
     });
   }
 
+  /** Another tab has the data of this moment, and `broadcastQueryClient` delivers its state later. */
+  shareFromOtherTab(): void {
+    const other = new QueryClient();
+    const rows = this.#database;
+    other.setQueryData(queryKey, this.#isInfinite ? { pages: [pageOf(rows, 0)], pageParams: [0] } : rows);
+    const state = structuredClone(other.getQueryState(queryKey)!);
+    this.#underWay.push(() => this.#queryClient.getQueryCache().find({ queryKey })?.setState(state));
+  }
+
   write(): void {
     this.#queryClient.setQueryData(queryKey, this.shown);
   }
@@ -247,8 +256,8 @@ class World {
   }
 }
 
-/** A mutation that begins during a fetch and fails after it; an unmount between a gap and its fetch. */
-const RARE_SEEDS = [14_034, 37_851];
+/** A mutation that begins during a fetch and fails after it; an unmount between a gap and its fetch; two fetches at once. */
+const RARE_SEEDS = [14_034, 37_851, 5_043];
 
 test.before(() => {
   mock.timers.enable({ apis: ['setTimeout', 'Date'], now: 1 });
@@ -283,6 +292,7 @@ test.serial('the cache always ends equal to the database', async (t) => {
     // a later fetch mends most mistakes, so a run is short, and has only some kinds of step
     const kinds = [...common, ...rare.filter(() => random.chance(0.4))];
     if (seed % 2 === 0) kinds.push(world.mutate);
+    if (seed % 7 === 3) kinds.push(world.shareFromOtherTab);
     for (let steps = random.below(50); steps > 0; steps--) {
       const step = random.chance(0.35) ? world.finishSomething : random.pick(kinds);
       step.call(world);
@@ -383,3 +393,22 @@ for (const [when, readyState, loadEventStart] of [
       world.unmount();
     }
   });
+
+test.serial('an older state from another tab causes no fetch and undoes no change', async (t) => {
+  for (const isFetching of [false, true]) {
+    const world = new World(new SeededRandom(1), { hasFaults: false });
+    await world.settle();
+    world.shareFromOtherTab();
+    world.commit();
+    world.publish();
+    world.deliver();
+    if (isFetching) world.skipMessages();
+    mock.timers.tick(200);
+    await nextTurn();
+    for (let n = 0; n < 5; n++) world.shareFromOtherTab();
+    await world.settle();
+    t.deepEqual(world.shown, world.expected);
+    t.is(world.fetches, isFetching ? 2 : 1);
+    world.unmount();
+  }
+});

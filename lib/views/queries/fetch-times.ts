@@ -3,7 +3,7 @@
  * includes the changes of all messages that were published before it began.
  */
 import { type Moment, nextMoment } from '../recent.js';
-import type { CachedQuery, QueryCache, QueryCacheEvent } from './tanstack.js';
+import type { CachedQuery, QueryCache, QueryCacheEvent, QueryState } from './tanstack.js';
 
 /** Stands for the start of a fetch whose answer may be of any age, because the browser may take it from its cache. */
 export const UNKNOWN: Moment = { order: -1, pageTime: 0, date: 0 };
@@ -31,6 +31,10 @@ interface Fetches {
   readonly loaded?: Moment | undefined;
   /** The start of the running fetch, unless that only adds a page. */
   readonly running?: Moment | undefined;
+  /** The query's state after its last action. */
+  readonly state?: QueryState;
+  /** The state to which the query returns if its fetch is cancelled. */
+  readonly revertsTo?: QueryState | undefined;
 }
 
 /** `written`: the app has called `setQueryData`. `new-data`: something else has replaced the query's data. */
@@ -71,7 +75,7 @@ export class FetchTimes {
 
   /** Treats the query's data as being of unknown age. */
   forgetLoad(query: CachedQuery | undefined): void {
-    if (query) this.#fetches.set(query, { running: this.get(query).running });
+    if (query) this.#fetches.set(query, { ...this.get(query), loaded: undefined });
   }
 
   /** Calls `listener` after each event of the query. */
@@ -85,22 +89,46 @@ export class FetchTimes {
   }
 
   #onEvent({ query, action }: QueryCacheEvent): void {
-    let { loaded, running } = this.get(query);
-    const isFetched = action?.type === 'success' && !action.manual;
-    // hydration, a reset, or a cancelled fetch
-    const isReplaced = action?.type === 'setState';
-    const isWritten = action?.manual && !this.#isApplying;
+    let { loaded, running, state, revertsTo } = this.get(query);
     const listeners = this.#listeners.get(query.queryHash);
+    if (action?.state && listeners && (loaded || running) && revertsTo) {
+      // the call of `setState` below
+      if (action.state === state) return;
+      // fetching again instead would send the answer to the other tab, which would then do the same
+      if (isFromOtherTab(action.state, revertsTo)) return query.setState(state!);
+    }
+    if (action?.type === 'fetch' || action?.type === 'success') revertsTo = query.state;
+    const isFetched = action?.type === 'success' && !action.manual;
+    // hydration, a reset, a cancelled fetch, or another tab
+    const isReplaced = action?.type === 'setState';
+    // a state from another tab can hide a running fetch, and a second one may then have begun beside it
+    const wasHidden = (isFetched || action?.type === 'error') && state?.fetchStatus === 'idle';
+    const isWritten = action?.manual && !this.#isApplying;
     if (isFetched) loaded = running ?? loaded;
-    if (isReplaced || (isWritten && !listeners)) loaded = undefined;
+    if (isReplaced || wasHidden || (isWritten && !listeners)) loaded = undefined;
     // without a `queryFn`, the query waits for a fetch that a server has begun
     if (action?.type === 'fetch')
       running = query.options.queryFn && !isLoadingFromHistory() ? nextMoment() : pageStart();
     // the events of observers have no action, and come before the action that has caused them
-    if (action) this.#fetches.set(query, { loaded, running: isReloading(query) ? running : undefined });
+    if (action)
+      this.#fetches.set(query, {
+        loaded,
+        running: isReloading(query) ? running : undefined,
+        state: query.state,
+        revertsTo,
+      });
     const otherChange = isWritten ? 'written' : action?.type === 'error' ? 'failed' : 'other';
     for (const listener of listeners ?? []) listener(isFetched || isReplaced ? 'new-data' : otherChange);
   }
+}
+
+/**
+ * `broadcastQueryClient` sets the whole state that the query has in another tab. Hydration sets no `fetchStatus`, a reset has
+ * had no update, and a cancelled fetch returns to a state of this tab.
+ */
+function isFromOtherTab(state: Partial<QueryState>, revertsTo: QueryState): boolean {
+  const isReverted = state.data === revertsTo.data && state.dataUpdatedAt === revertsTo.dataUpdatedAt;
+  return !!state.fetchStatus && !!state.dataUpdateCount && state.data !== undefined && !isReverted;
 }
 
 function isReloading({ state }: CachedQuery): boolean {

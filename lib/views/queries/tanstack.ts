@@ -29,19 +29,23 @@ export interface CachedQuery {
   /** Whether a component uses the query and has not disabled it. */
   isActive(): boolean;
   fetch(): Promise<unknown>;
-  readonly state: {
-    readonly data: unknown;
-    readonly dataUpdatedAt: number;
-    readonly fetchStatus: 'fetching' | 'paused' | 'idle';
-    /** `fetchMore` is set while an infinite query fetches one more page. */
-    readonly fetchMeta: { readonly fetchMore?: unknown } | null;
-  };
+  readonly state: QueryState;
+  setState(state: QueryState): void;
+}
+
+export interface QueryState {
+  readonly data: unknown;
+  readonly dataUpdatedAt: number;
+  readonly dataUpdateCount: number;
+  readonly fetchStatus: 'fetching' | 'paused' | 'idle';
+  /** `fetchMore` is set while an infinite query fetches one more page. */
+  readonly fetchMeta: { readonly fetchMore?: unknown } | null;
 }
 
 export interface QueryCacheEvent {
   readonly query: CachedQuery;
-  /** `manual` marks a call of `setQueryData`. */
-  readonly action?: { readonly type: string; readonly manual?: boolean };
+  /** `manual` marks a call of `setQueryData`, and `state` is the argument of a `setState`. */
+  readonly action?: { readonly type: string; readonly manual?: boolean; readonly state?: Partial<QueryState> };
 }
 
 /** The data of a key from `queryOptions`, which has one symbol for that type and one for the error's. */
