@@ -19,7 +19,7 @@ import {
   roomChannel,
   SERVING_MIN,
 } from './pulse.js';
-import { RoomView } from './rooms.js';
+import { LINES_KEPT, RoomView } from './rooms.js';
 import { startTheme } from './theme.js';
 import { showEvents, showTotals } from './totals.js';
 import { onUpdate, onUpdatesEnded, watchForTrouble } from './trouble.js';
@@ -101,7 +101,7 @@ function openRoom(room: string): void {
   });
   rooms.set(room, { view, slot: -1 });
   byId('rooms').append(view.element);
-  const subscription = client.subscribe(channel, { after: 'start' });
+  const subscription = client.subscribe(channel, { last: LINES_KEPT });
   const openedAt = performance.now();
   subscription.on('message', (message) => {
     const data = chatOf(message.data, message.user);

@@ -3,7 +3,7 @@ import { colourIndex, initials, personHue } from './palette.js';
 import type { ChatData, PulseNode } from './pulse.js';
 
 /** Each new line lays out all others again. */
-const LINES_KEPT = 40;
+export const LINES_KEPT = 40;
 /** A room whose reader is at most this far from its end scrolls along with new messages. */
 const END_PX = 60;
 /** In the chat logs that the demo plays, lines such as "ada joins" have this in place of an author. */
