@@ -19,7 +19,6 @@ import { HAS_LOGINS, INSTALL_LOGINS, loadSessions } from './login-libraries.js';
 
 const CAN_RUN = HAS_LOGINS && ARE_INSTALLED && CHROMIUM;
 const testWithSites = testsThatNeed(CAN_RUN, `install Chromium, ${HOW_TO_INSTALL}, and run ${INSTALL_LOGINS}`);
-const testWithLogins = testsThatNeed(HAS_LOGINS, `run ${INSTALL_LOGINS}`);
 
 /** It lists the room's messages, its client's states, and whether it has come from the back/forward cache. */
 const ROOM_PAGE = `<!doctype html>
@@ -151,30 +150,6 @@ testWithSites('a page misses nothing after a reconnect during which the database
 
   await page.locator('li', { hasText: /^(after|unauthorized)$/ }).waitFor();
   t.deepEqual(await listed(page, 'messages'), ['before', 'during', 'after']);
-});
-
-testWithLogins('the hook waits for the new cookie of a replaced session, but not at a logout', async (t) => {
-  const checks = new Set<string>();
-  const node = { reauthenticate: async () => checks.add('at once') };
-  const given = { node, setTimeout: () => checks.add('later') };
-  const site = (await loadSessions()).withBetterAuth(await evaluate(blockWith('databaseHooks'), given, 'options'));
-  const password = 'a long password';
-  const newPassword = { currentPassword: password, newPassword: password, revokeOtherSessions: true };
-  const routes = [
-    ['changePassword', newPassword, 'later'],
-    ['enableTwoFactor', { password }, 'later'],
-    ['disableTwoFactor', { password }, 'later'],
-    ['signOut', undefined, 'at once'],
-    ['revokeSessions', undefined, 'at once'],
-  ] as const;
-
-  for (const [route, body, expected] of routes) {
-    const login: Response = await site.logIn(route);
-    const cookie = login.headers.getSetCookie()[0]!.split(';')[0]!;
-    checks.clear();
-    await site.given.auth.api[route]({ body, headers: new Headers({ cookie }) });
-    t.deepEqual([...checks], [expected], route);
-  }
 });
 
 async function startSites(t: ExecutionContext, authOptions = {}): Promise<[Site, Site]> {

@@ -58,9 +58,14 @@ interface AppServer {
   readonly url: string;
 }
 
-async function startServer(t: ExecutionContext, seeds: readonly AppServer[], history = 1_000): Promise<AppServer> {
+async function startServer(
+  t: ExecutionContext,
+  seeds: readonly AppServer[],
+  history = 1_000,
+  env = globalThis.process.env,
+): Promise<AppServer> {
   const args = [history, ...seeds.map(({ port }) => `127.0.0.1:${port}`)].map(String);
-  const process = fork(join(FOLDER, 'server.mjs'), args, { execArgv: [] });
+  const process = fork(join(FOLDER, 'server.mjs'), args, { execArgv: [], env });
   t.teardown(() => void process.kill('SIGKILL'));
   const [port] = await within(once(process, 'message'), 'a server to start', PATIENCE_MS);
   return { process, port, url: `http://127.0.0.1:${port}` };
@@ -143,7 +148,8 @@ for (const [end, ending] of [
   ['error', 'no credit'],
 ] as const)
   test(`tRPC's client gets edits, deletions, a long history and the channel's end: ${ending}`, async (t) => {
-    const server = await startServer(t, []);
+    // the recipe of 1.0.0 passes on only messages
+    const server = await startServer(t, [], 1_000, { ...process.env, MANUAL: 'current' });
     const { position } = (await post(server, '/publish', { id: 'first', data: 0 })).body;
     const numbers = Array.from({ length: 100 }, (_, i) => i + 1);
     for (const data of numbers) await post(server, '/publish', { id: `${data}`, data });

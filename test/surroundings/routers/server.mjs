@@ -7,7 +7,7 @@ import { applyWSSHandler } from '@trpc/server/adapters/ws';
 import { Hono } from 'hono';
 import { WebSocketServer } from 'ws';
 import { z } from 'zod';
-import { createNode, toEventStream } from '../../../dist/lib/bundled/halod.js';
+import { createNode, HalodError, toEventStream } from '../../../dist/lib/bundled/halod.js';
 import { evaluate, readBlocks } from '../../../dist/test/docs/recipes.js';
 
 const blocks = (await readBlocks()).filter(({ page }) => page === 'docs/recipes.md');
@@ -20,7 +20,7 @@ const node = await createNode({ server, seeds, anonymous: false, history: Number
 
 await evaluate(recipe('toEventStream('), { app, node, toEventStream, mayRead: (_request, room) => room === 'room:1' });
 const trpc = initTRPC.create();
-const given = { node, protectedProcedure: trpc.procedure, Readable, TRPCError, tracked, z };
+const given = { node, protectedProcedure: trpc.procedure, HalodError, Readable, TRPCError, tracked, z };
 const router = trpc.router({ onMessage: await evaluate(recipe('tracked('), given, 'onMessage') });
 app.all('/trpc/*', (c) => fetchRequestHandler({ endpoint: '/trpc', req: c.req.raw, router }));
 let wsErrors = 0;
