@@ -35,7 +35,7 @@ const SLOWEST = [
  * rarer features and platforms, or more cases of something that the other suites cover too.
  */
 const EXTENDED = [
-  /^bench\/|^sim\/(?:checkers|edited|growth|world)/,
+  /^bench\/|^sim\/(?:checkers|edited|growth|mutants|world)/,
   // its animation is drawn without a GPU, and leaves too little CPU time for the tests beside it
   /^console\/demo/,
   /^sim\/(?:small-slices|month|presence|(?:delivery|ownership)\/sweep)/,
