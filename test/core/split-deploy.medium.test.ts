@@ -80,3 +80,28 @@ test('a retry of a value that was replaced does not come back at nodes that lack
   const versionAt = ({ keys }: typeof store) => keys.of('room')!.newestOf('k')!.version;
   t.is(versionAt(restored.core.channels.store), versionAt(store));
 });
+
+test('a reader at a forgotten node gets no gap and no duplicate when the first node of a pair takes its channel back', (t) => {
+  const cluster = new KeyedCluster(1, { history: { messages: 10, bytes: 1_000_000, ageMs: 3_600_000 } });
+  const first = cluster.live[0]!;
+  const second = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16, deployment: 'v2' });
+  cluster.runUntil(() => cluster.agreed(2), 20_000);
+  cluster.run(1_000);
+  const channel = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => cluster.ownerOf(name) === first)!;
+  const { sink, session } = cluster.connect(second, '', { relay: true });
+  session.onMessage({ type: 'subscribe', channel, after: 'start' }, cluster.now);
+  cluster.stall([second], 10_000);
+  cluster.isolate(second);
+  cluster.run(20_000);
+  t.is(first.core.placement.table.members.length, 1);
+  for (const node of [first, second]) cluster.send('once', { channel, explicitId: 'id' }, node);
+  cluster.run(100);
+  // the reader's request can arrive before the first node knows of the second again
+  const position = sink.entries[0]!.position;
+  const early = cluster.connect(first, '', { relay: true });
+  early.session.onMessage({ type: 'subscribe', channel, after: position }, cluster.now);
+  cluster.run(10);
+  cluster.rejoin();
+  t.deepEqual([sink.ofType('gap'), sink.entries.length], [[], 1]);
+  t.deepEqual([early.sink.ofType('gap'), early.sink.entries.length], [[], 0]);
+});

@@ -67,7 +67,7 @@ export const ROWS_OF_QUEUES: readonly StoreRow[] = [
     () => {
       const cluster = new CrowdedCluster(2);
       const { channels, placement } = cluster.ownerOf('room').core;
-      const logs = new LostLogs(channels, { isFirstNode: false, awaitsHistory: () => false }, { beganAt: 0 });
+      const logs = new LostLogs(channels, { hasServedAlone: false, awaitsHistory: () => false }, { beganAt: 0 });
       const learnsOfGap = (log: string): boolean =>
         logs.check('room', placement.slotOf('room'), new Map([[log as LogId, 1]]), cluster.now).search === 'over';
       times(2 * LIMITS.logSearchesMax, (i) => learnsOfGap(`eve${i}`));

@@ -19,7 +19,7 @@ const RAN_ALONE =
 
 export class LoneStart {
   /** This node has started the cluster, without seeds or stored members. */
-  readonly isFirstNode: boolean;
+  readonly #isFirstNode: boolean;
   readonly #timers: Timers;
   readonly #warn: (text: string) => void;
   #startTime = 0;
@@ -27,7 +27,7 @@ export class LoneStart {
   #hasHadPeer = false;
 
   constructor(isFirstNode: boolean, timers: Timers, warn: (text: string) => void) {
-    this.isFirstNode = isFirstNode;
+    this.#isFirstNode = isFirstNode;
     this.#timers = timers;
     this.#warn = warn;
   }
@@ -35,7 +35,7 @@ export class LoneStart {
   /** `beganAt` is that of the cluster's clock, and so is 0 if this node has restored its history. */
   start(beganAt: number, now: number): void {
     this.#startTime = beganAt;
-    if (this.isFirstNode && beganAt > 0) this.#waitsUntil = now + WAIT_MS;
+    if (this.#isFirstNode && beganAt > 0) this.#waitsUntil = now + WAIT_MS;
   }
 
   stop(): void {
@@ -47,13 +47,18 @@ export class LoneStart {
     return now < this.#waitsUntil;
   }
 
+  /** Whether this node has started the cluster, and no other node has served in it since. */
+  get hasServedAlone(): boolean {
+    return this.#isFirstNode && !this.#hasHadPeer;
+  }
+
   /** `time` is a time of the cluster's clock. */
   isBeforeStart(time: number): boolean {
     return time < this.#startTime;
   }
 
   onPeerTransition(from: MemberState | undefined, to: MemberState, now: number): void {
-    if (!this.isFirstNode || this.#hasHadPeer || (to !== 'alive' && to !== 'draining')) return;
+    if (!this.#isFirstNode || this.#hasHadPeer || (to !== 'alive' && to !== 'draining')) return;
     this.#hasHadPeer = true;
     // a node that joins this node's cluster is first known as `joining`
     if (from !== undefined) return;

@@ -16,7 +16,7 @@ for (const [answer, slots, logId, heldUpTo, expected] of [
     const { nodes, now } = new KeyedCluster(3);
     const logs = new LostLogs(
       nodes[0]!.core.channels,
-      { isFirstNode: false, awaitsHistory: () => false },
+      { hasServedAlone: false, awaitsHistory: () => false },
       { beganAt: 0 },
     );
     const position = new Map([[WANTED, 5]]);

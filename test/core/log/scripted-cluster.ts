@@ -184,7 +184,7 @@ export class ScriptedCluster {
     const ports = this.#portsOf(name, journal);
     const channels = new Channels(options, self, ports);
     const isFounder = false;
-    const start = { isFirstNode: isFounder, awaitsHistory: () => false };
+    const start = { hasServedAlone: isFounder, awaitsHistory: () => false };
     const reads = new LocalReads(channels, new LostLogs(channels, start, { beganAt: 1 }), {
       at: (now) => now,
       beganAt: 0,

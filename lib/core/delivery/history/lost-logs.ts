@@ -66,7 +66,7 @@ export interface PositionCheck {
   readonly search: 'over' | 'running' | 'blocking';
 }
 
-type Start = Pick<LoneStart, 'isFirstNode' | 'awaitsHistory'>;
+type Start = Pick<LoneStart, 'hasServedAlone' | 'awaitsHistory'>;
 
 export class LostLogs {
   readonly #store: ChannelStore;
@@ -233,10 +233,10 @@ export class LostLogs {
     return this.#searches.has(id) || this.#searches.size < LIMITS.logSearchesMax ? id : slot;
   }
 
-  /** As far as this node can tell. If so, no other node can hold anything. */
+  /** If so, no other node can hold anything. A forgotten peer counts, because it may be running behind a partition. */
   #wasAlwaysAlone(): boolean {
     const { self, table } = this.#copies;
-    if (!this.#start.isFirstNode || (table?.members.length ?? 0) > 1) return false;
+    if (!this.#start.hasServedAlone || (table?.members.length ?? 0) > 1) return false;
     return [...this.#store.logs()].every(({ writer }) => writer?.node === self.id);
   }
 
