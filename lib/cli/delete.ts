@@ -3,10 +3,16 @@ import { checkArgument } from './arguments.js';
 import { escaped, printJson, printLine } from './output.js';
 import { type CommonOptions, call, pathOf } from './request.js';
 
-export async function runDelete(channel: string, id: string | undefined, options: CommonOptions): Promise<void> {
+export async function runDelete(
+  channel: string,
+  id: string | undefined,
+  options: CommonOptions & { readonly as?: string },
+): Promise<void> {
   checkArgument('channel', channel);
   if (id !== undefined) checkArgument('id', id);
-  const answer = await call<object>(options, pathOf('history', channel, id), undefined, { method: 'DELETE' });
+  const answer = await call<object>(options, pathOf('history', channel, id, options.as), undefined, {
+    method: 'DELETE',
+  });
   if (options.json) printJson(answer);
   else printLine(`${id === undefined ? 'the history' : `message ${escaped(id)}`} of ${escaped(channel)} is deleted`);
 }

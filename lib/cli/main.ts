@@ -124,6 +124,7 @@ withCommonOptions(program.command('delete'))
   .description('delete a message of a channel, or all of them')
   .argument('<CHANNEL>', 'the channel')
   .argument('[ID]', 'the id of the message; without it the whole history is deleted')
+  .option('--as <USER>', "delete the message only if it is this user's")
   .action(lazy('runDelete', () => import('./delete.js')));
 
 withCommonOptions(program.command('status'))

@@ -38,10 +38,12 @@ export function nodeUrl(text: string, flag = '--node'): string {
   }
 }
 
-/** The path and query of a call about a channel, or about one of its messages. */
-export function pathOf(name: 'history' | 'locate' | 'state', channel: string, id?: string): string {
+/** The path and query of a call about a channel, or about one of its messages, whose sender is `as`. */
+export function pathOf(name: 'history' | 'locate' | 'state', channel: string, id?: string, as?: string): string {
   const { path, query } = targetOf(name, channel, id);
-  return query.length === 0 ? path : `${path}?${new URLSearchParams(query)}`;
+  const parameters = new URLSearchParams(query);
+  if (as !== undefined) parameters.set('as', as);
+  return parameters.size === 0 ? path : `${path}?${parameters}`;
 }
 
 /** Makes a request and returns the parsed answer. `body`: a value, or a string of JSON, which is sent as it is. */

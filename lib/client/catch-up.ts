@@ -6,7 +6,7 @@
 
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
-import { isDeletedBy } from '../reader/edits.js';
+import { deletionOf, isDeletedBy } from '../reader/edits.js';
 import type { After, ListedDeletion, WireMessage } from '../wire/messages.js';
 import { isStartWord } from '../wire/position/after.js';
 import type { History } from '../wire/queries.js';
@@ -55,10 +55,10 @@ export class CatchUp {
   deliver(message: WireMessage): void {
     // a deletion is not deferred, because its message may be on the screen or among the unread ones
     if (message.delete && this.#deferred !== undefined && this.isActive && !this.#reader.covers(message.position)) {
-      const deletion = { id: message.data as string | null, position: message.position };
+      const deletion = deletionOf(message);
       // keep only the newest `deferredMax` deletions
       this.#earlyDeletions = [...this.#earlyDeletions.slice(1 - CLIENT_LIMITS.deferredMax), deletion];
-      this.#subscription.onDeleted(deletion.id, this.#reader.position);
+      this.#subscription.onDeleted({ ...deletion, position: this.#reader.position });
     }
     this.#afterHistory(() => this.#deliverIfNew(message));
   }
@@ -170,21 +170,25 @@ export class CatchUp {
     if (result !== 'new') return;
     const accepted = forApplication(message, this.#reader.accept(message));
     if (accepted === undefined) return;
-    if (message.delete) return this.#applyDeletion({ id: message.data as string | null, position: message.position });
+    if (message.delete) return this.#applyDeletion(deletionOf(message));
     this.#deliverUnlessDeleted(message, accepted);
   }
 
   #deliverUnlessDeleted(message: WireMessage, accepted = message): void {
-    const isDeleted = ({ id, position }: ListedDeletion): boolean =>
-      isDeletedBy(id, message) && covers(position, message.position);
+    const isDeleted = (deletion: ListedDeletion): boolean =>
+      isDeletedBy(deletion, message) && covers(deletion.position, message.position);
     if (!this.#earlyDeletions.some(isDeleted)) this.#subscription.deliver(accepted);
   }
 
-  #applyDeletion({ id, position }: ListedDeletion): void {
+  #applyDeletion(deletion: ListedDeletion): void {
+    const { id, user, position } = deletion;
     this.#reader.onPosition(position);
     if (id === null) this.#reader.freeIds();
-    if (this.#earlyDeletions.some((early) => early.id === id && covers(early.position, position))) return;
-    this.#subscription.onDeleted(id, this.#reader.position);
+    if (
+      this.#earlyDeletions.some((early) => early.id === id && early.user === user && covers(early.position, position))
+    )
+      return;
+    this.#subscription.onDeleted({ ...deletion, position: this.#reader.position });
   }
 
   #reportGap(gap: ClientGap): void {

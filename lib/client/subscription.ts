@@ -4,7 +4,8 @@
  */
 import { remember } from '../base/remember.js';
 import { Dispatcher } from '../reader/dispatcher.js';
-import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/messages.js';
+import { deletionOf } from '../reader/edits.js';
+import type { After, ListedDeletion, PresentMember, PublishedResult, WireMessage } from '../wire/messages.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientCore } from './core/core.js';
@@ -67,6 +68,8 @@ export interface Deleted {
   readonly channel: string;
   /** The id of the deleted message, or `null` if all messages so far were deleted. */
   readonly id: string | null;
+  /** If present, only this user's message with that id was deleted. */
+  readonly user?: string;
   /** The subscription's position after the deletion, not that of the deleted message. */
   readonly position: string;
 }
@@ -298,8 +301,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
 
   /** @internal */
   deliver(message: WireMessage<T>): void {
-    // a deletion's data is the id of the deleted message, or null for all messages so far
-    if (message.delete) return this.onDeleted(message.data as string | null, message.position);
+    if (message.delete) return this.onDeleted(deletionOf(message));
     if (!this.#calls.isForApplication(message)) return;
     if (message.replaces !== undefined && !this.#recordIfNewer(message.replaces, message)) return;
     // the history shows a message with its newest data, so earlier edits are outdated
@@ -308,9 +310,9 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
   }
 
   /** @internal */
-  onDeleted(id: string | null, position: string): void {
-    this.#dispatcher.delete(id);
-    this.emit('deleted', { channel: this.channel, id, position });
+  onDeleted(deletion: ListedDeletion): void {
+    this.#dispatcher.delete(deletion);
+    this.emit('deleted', { channel: this.channel, ...deletion });
   }
 
   /** `before` is the position before the missing messages. @internal */

@@ -155,16 +155,16 @@ function showMessages(messages: readonly ShownMessage[], whenEmpty: string, link
       element('span.short', user ? userLink(user) : element('span.quiet', '–')),
       dataElement(data),
       element('small.quiet', isEdit ? 'edit of ' : '', key === undefined ? id : `key ${key}`),
-      keep === false ? '' : deleteButton(repeats ?? id, key),
+      keep === false ? '' : deleteButton(repeats ?? id, user, key),
     ]);
   show('messages', table(['time', 'sender', 'data', 'id or key', ''], rows, whenEmpty));
   show('pages', ...links);
 }
 
 /** `bindDeleteButtons` handles the clicks, because a refresh replaces these buttons. */
-function deleteButton(id: string, key: string | undefined): HTMLElement {
+function deleteButton(id: string, user: string | undefined, key: string | undefined): HTMLElement {
   const button = element('button', 'Delete message');
-  Object.assign(button.dataset, { id }, key !== undefined && { key });
+  Object.assign(button.dataset, { id }, user && { user }, key !== undefined && { key });
   return button;
 }
 
@@ -198,9 +198,11 @@ function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal):
     subscription.on('subscribed', () => update(messages));
     subscription.on('message', add);
     subscription.on('edited', (edit) => add({ ...edit, isEdit: true }));
-    subscription.on('deleted', ({ id }) =>
-      update(id === null ? [] : messages.filter((shown) => shown.id !== id && shown.repeats !== id)),
-    );
+    subscription.on('deleted', ({ id, user }) => {
+      const isDeleted = (shown: ShownMessage): boolean =>
+        (shown.repeats ?? shown.id) === id && (!user || user === shown.user);
+      update(id === null ? [] : messages.filter((shown) => !isDeleted(shown)));
+    });
     subscription.on('gap', ({ reason }) =>
       add({ time: Date.now(), data: 'messages are missing here', id: `gap: ${reason}`, keep: false }),
     );
@@ -233,16 +235,16 @@ function bindActions(channel: string): void {
 function bindDeleteButtons(channel: string): void {
   byId('messages').addEventListener('click', ({ target }) => {
     if (!(target instanceof HTMLButtonElement)) return;
-    const { id, key } = target.dataset;
+    const { id, user, key } = target.dataset;
     const data = shortened(target.closest('tr')!.cells[2]!.textContent);
     const title = `Delete the message ${JSON.stringify(id)} from ${JSON.stringify(channel)}`;
     const keyNote =
       key === undefined ? '' : ` If it holds the current value of ${JSON.stringify(key)}, that key is removed.`;
     confirmAction({
-      question: `${title}? Its data is ${data}.${keyNote} Its edits, and other senders' messages with this id, are deleted too. This cannot be undone.`,
+      question: `${title}? Its data is ${data}.${keyNote} Its edits are deleted too. This cannot be undone.`,
       button: target.textContent,
       title,
-      run: () => deleteHistory({ channel, id: id! }),
+      run: () => deleteHistory({ channel, id: id!, ...(user && { as: user }) }),
     });
   });
 }

@@ -2,7 +2,7 @@
 
 import { escapeControls } from '../base/control-characters.js';
 import { HalodError } from '../base/errors.js';
-import type { After, GapReason, WireMessage } from '../wire/messages.js';
+import type { After, GapReason, ListedDeletion, WireMessage } from '../wire/messages.js';
 import { isDeletedBy, withEdit } from './edits.js';
 
 /** A subscription pauses once an iterator's unread messages take this much memory, and resumes at a quarter of it. */
@@ -80,9 +80,9 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
     return item;
   }
 
-  /** Drops the messages with this id and their edits, or all messages if it is null. */
-  delete(id: string | null): void {
-    this.keep(({ message }) => !message || !isDeletedBy(id, message));
+  /** Drops the deleted messages and their edits. */
+  delete(deletion: ListedDeletion): void {
+    this.keep(({ message }) => !message || !isDeletedBy(deletion, message));
     if (this.hasRoom) this.#parent.onRoom();
   }
 

@@ -5,7 +5,7 @@
  * Subscriptions differ in how they wait for a slow application. In the client they catch up from the history, and on a node they
  * pause their session. A subscription to a pattern passes on an item only while every loop is waiting for one.
  */
-import type { After, WireMessage } from '../wire/messages.js';
+import type { After, ListedDeletion, WireMessage } from '../wire/messages.js';
 import { Backlog, gapError, type MissedMessages, type Unread, warnUnheard } from './backlog.js';
 
 export interface DispatcherHost {
@@ -97,8 +97,8 @@ export class Dispatcher<T> {
   }
 
   /** Removes the unread messages with this id, or all of them if it is null. */
-  delete(id: string | null): void {
-    for (const backlog of this.#backlogs) backlog.delete(id);
+  delete(deletion: ListedDeletion): void {
+    for (const backlog of this.#backlogs) backlog.delete(deletion);
   }
 
   /** Removes the unread items after the first `count`, unless several loops read. Returns whether it has. */

@@ -1,5 +1,5 @@
 /** Messages that change earlier ones: edits, deletions, and removals of keys. */
-import type { WireMessage } from '../wire/messages.js';
+import type { ListedDeletion, WireMessage } from '../wire/messages.js';
 
 /** The message with the edit applied, as the history would list it; unchanged if the edit is outdated or not for it. */
 export function withEdit<T>(
@@ -11,9 +11,19 @@ export function withEdit<T>(
   return { ...message, data, edited: time, version };
 }
 
-/** Whether a deletion applies to this earlier message or edit. The id null stands for all messages. */
-export function isDeletedBy(id: string | null, message: WireMessage): boolean {
-  return id === null || id === (message.replaces ?? message.id);
+/** What a message with `delete` says. */
+export function deletionOf({ data, user, position }: WireMessage): ListedDeletion {
+  return { id: data as string | null, ...(user && { user }), position };
+}
+
+/** Whether a deletion applies to this earlier message, edit or republished value. The id null stands for all messages. */
+export function isDeletedBy(
+  { id, user }: ListedDeletion,
+  message: Pick<WireMessage, 'id' | 'user' | 'replaces' | 'repeats'>,
+): boolean {
+  return (
+    id === null || (id === (message.replaces ?? message.repeats ?? message.id) && (!user || user === message.user))
+  );
 }
 
 /** Whether the message removes its key from the state. */

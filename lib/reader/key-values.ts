@@ -2,7 +2,7 @@
 import { remember } from '../base/remember.js';
 import type { WireMessage } from '../wire/messages.js';
 import { entryOfPosition, type Position, parsePosition } from '../wire/position/position.js';
-import { isRemoval } from './edits.js';
+import { deletionOf, isDeletedBy, isRemoval } from './edits.js';
 
 const REMOVALS_MAX = 16_384;
 
@@ -31,9 +31,9 @@ export class KeyValues {
     // the loaded state already reflects this message, so applying it again could bring back a key that was removed later
     if (s <= (this.#loadedUpTo.get(log) ?? 0)) return false;
     if (!message.delete) return this.#setIfNewer(message);
-    // a deletion's data is the id of the deleted message, and a duplicate has the original's id in `repeats`
+    const deletion = deletionOf(message);
     const deleted = [...this.#messageByKey.values()].filter(
-      (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
+      (value) => isDeletedBy(deletion, value) && isBefore(value, message),
     );
     for (const value of deleted) this.#setIfNewer({ ...value, data: null });
     return deleted.length > 0;

@@ -18,6 +18,7 @@ import type { PatternGap, WireMessage } from '../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../wire/queries.js';
 import { warnUnheard } from './backlog.js';
 import { Dispatcher } from './dispatcher.js';
+import { deletionOf } from './edits.js';
 import { PatternKeys, type PatternValues } from './pattern-keys.js';
 
 /** Pages that may wait for the application. */
@@ -256,8 +257,7 @@ export class PatternReader {
   }
 
   #emit(event: ItemEvent, message: WireMessage): void {
-    const { channel, position, data } = message;
-    if (event === 'deleted') this.#host.emit(event, { channel, id: data as string | null, position });
+    if (event === 'deleted') this.#host.emit(event, { channel: message.channel, ...deletionOf(message) });
     else if (event !== 'ended') this.#dispatcher.push({ message });
     if (message.end) this.#host.emit('ended', message);
   }

@@ -1,6 +1,7 @@
 /** Stored messages in their order, with an index by id, so that a change need not compare the id of every message. */
 import { withEdit } from '../client/edits.js';
 import type { Message } from '../client/index.js';
+import type { ListedDeletion } from '../wire/messages.js';
 
 export class MessageList {
   #messages: Message[] = [];
@@ -33,7 +34,12 @@ export class MessageList {
     }
   }
 
-  delete(id: string, matches = (_: Message) => true): void {
+  onDeleted({ id, user }: ListedDeletion): void {
+    if (id === null) this.trim(0);
+    else this.delete(id, (message) => !user || user === message.user);
+  }
+
+  delete(id: string, matches: (message: Message) => boolean): void {
     for (const message of this.#byId.get(id)?.filter(matches) ?? []) {
       this.#messages.splice(this.#messages.indexOf(message), 1);
       this.#unindex(message);

@@ -3,6 +3,7 @@ import { withEdit } from '../client/edits.js';
 import type { Client, Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
 import type { OwnPublishOptions } from '../client/options.js';
 import { hasContent } from '../wire/message-kind.js';
+import type { ListedDeletion } from '../wire/messages.js';
 import { MessageList } from './message-list.js';
 import { CONNECTED, type ViewStatus } from './status.js';
 import { View, type ViewSource } from './view.js';
@@ -91,7 +92,7 @@ export class ViewedChannel extends View<ChannelView> {
     return subscription
       .on('message', (message) => this.#onMessage(message))
       .on('edited', (edit) => this.#onEdited(edit))
-      .on('deleted', ({ id }) => this.#onDeleted(id))
+      .on('deleted', (deleted) => this.#onDeleted(deleted))
       .on('subscribed', () => this.setStatus(CONNECTED))
       .on('gap', () => {
         this.#hasGap = true;
@@ -143,16 +144,12 @@ export class ViewedChannel extends View<ChannelView> {
     this.#onChange();
   }
 
-  /** `id` is null if all messages so far were deleted. */
-  #onDeleted(id: string | null): void {
-    if (id === null) {
-      this.#stored.trim(0);
-      // new messages may have the ids of earlier ones
-      this.#preloaded.clear();
-    } else {
-      this.#stored.delete(id);
-      this.#pending.delete(id);
-    }
+  #onDeleted(deleted: ListedDeletion): void {
+    const { id, user } = deleted;
+    this.#stored.onDeleted(deleted);
+    // after a clearing, new messages may have the ids of earlier ones
+    if (id === null) this.#preloaded.clear();
+    else if (!user || user === this.#client!.user) this.#pending.delete(id);
     this.#onChange();
   }
 

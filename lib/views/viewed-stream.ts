@@ -68,7 +68,7 @@ export class ViewedStream extends View<StreamView> {
     return subscription
       .on('message', (message) => this.#onMessage(message))
       .on('edited', (edit) => change(() => this.#chunks.edit(edit)))
-      .on('deleted', ({ id }) => change(() => (id === null ? this.#chunks.trim(0) : this.#chunks.delete(id))))
+      .on('deleted', (deleted) => change(() => this.#chunks.onDeleted(deleted)))
       .on('gap', () => this.#onGap(subscription))
       .on('subscribed', () => {
         this.setStatus(CONNECTED);

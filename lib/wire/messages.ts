@@ -130,6 +130,8 @@ export interface PatternGap {
 export interface ListedDeletion {
   /** The id of the deleted message, or `null` if all messages before `position` were deleted. */
   readonly id: string | null;
+  /** If present, only this user's message with that id was deleted. */
+  readonly user?: string;
   /** The position of the deletion itself. */
   readonly position: string;
 }

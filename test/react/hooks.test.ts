@@ -88,6 +88,7 @@ test.serial('a stream says that its beginning is gone, and drops deleted text', 
   await room.show(answer('answer'));
   await untilShows(t, room, 'streaming bc');
   t.true(stream.gap);
+  await room.node.deleteMessage('answer', 'c', { as: 'another sender' });
   await room.node.deleteMessage('answer', 'b');
   await untilShows(t, room, 'streaming c');
 });

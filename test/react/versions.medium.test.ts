@@ -46,7 +46,7 @@ test('a list of messages changes like an array, also if users share an id', asyn
         if (action === 'push') list.push(message);
         if (action === 'prepend') list.prepend([message]);
         if (action === 'edit') list.edit(message);
-        if (action === 'delete') list.delete(message.id);
+        if (action === 'delete') list.onDeleted({ id: message.id, position: '' });
         if (action === 'trim') list.trim(n);
         plain = {
           push: [...plain, message],

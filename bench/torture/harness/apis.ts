@@ -76,7 +76,7 @@ export class LibraryApi implements ClientApi {
       for (const text of textsIn(data)) events.push({ at: performance.now(), type: 'message', text, id, user });
     };
     subscription.on('message', onMessage).on('edited', onMessage);
-    subscription.on('deleted', ({ id }) => events.push({ at: performance.now(), type: 'deleted', id }));
+    subscription.on('deleted', ({ id, user }) => events.push({ at: performance.now(), type: 'deleted', id, user }));
     subscription.on('gap', ({ reason }) => events.push({ at: performance.now(), type: 'gap', reason }));
     subscription.on('subscribed', () => {
       reading.subscribedAt = Math.min(reading.subscribedAt, performance.now());
@@ -105,7 +105,7 @@ export class HttpApi implements ChannelApi {
   }
 
   write(write: Write, done: (answer: WriteAnswer) => void): void {
-    const { kind, channel, user, target } = write;
+    const { kind, channel, user, target, sender } = write;
     const { data, options } = publishOf(write);
     const body = JSON.stringify({ channel, data, ...options, ...(user !== '' && { as: user }) });
     const sentAt = performance.now();
@@ -115,7 +115,10 @@ export class HttpApi implements ChannelApi {
       error?.code === 'overloaded' && this.#outages.some(({ kind, to }) => kind === 'stalled' && to >= sentAt);
     const answer =
       kind === 'delete' || kind === 'clear'
-        ? this.#fetch(`history?${new URLSearchParams({ channel, ...(target && { id: target }) })}`, 'DELETE')
+        ? this.#fetch(
+            `history?${new URLSearchParams({ channel, ...(target && { id: target }), ...(sender && { as: sender }) })}`,
+            'DELETE',
+          )
         : this.#fetch('publish', 'POST', body);
     answer
       .then((response) => response.json() as Promise<{ readonly id: string; readonly error?: ErrorBody }>)

@@ -1,6 +1,7 @@
 /** The messages to users' own channels for which this node awaits a receipt: see unreached.ts. */
 
 import { FairShares } from '../../core/runtime/memory/fair-shares.js';
+import { type DeletionTarget, isTarget } from '../../wire/entry/deletion.js';
 import type { Entry } from '../../wire/entry/entry.js';
 import { parsePosition, readUpTo } from '../../wire/position/position.js';
 
@@ -69,10 +70,13 @@ export class AwaitedMessages {
     return false;
   }
 
-  /** `id` is null if the whole history was deleted. */
-  onDeletion(channel: string, id: string | null | undefined): void {
-    for (const receipt of this.#receiptsByChannel.get(channel) ?? [])
-      if (id === null || id === this.#waits.get(receipt)!.message.id) this.#delete(receipt);
+  /** `target` is null if the whole history was deleted. */
+  onDeletion(channel: string, target: DeletionTarget | null | undefined): void {
+    if (target === undefined) return;
+    for (const receipt of this.#receiptsByChannel.get(channel) ?? []) {
+      const { id, user } = this.#waits.get(receipt)!.message;
+      if (target === null || isTarget(target, id, user)) this.#delete(receipt);
+    }
   }
 
   takeDueBy(time: number): AwaitedMessage[] {

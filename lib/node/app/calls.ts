@@ -263,14 +263,21 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return new Map(entries.map((entry) => [entry.key!, wireMessageOf(entry).data as D]));
   }
 
-  /** Deletes a message on all nodes and on disk. Subscribers receive the event `deleted`. */
-  deleteMessage(channel: string, id: string): Promise<void>;
+  /**
+   * Deletes a message on all nodes and on disk. Subscribers receive the event `deleted`. With `as`, it deletes the
+   * message only if it is that user's. Without `as`, it fails if several senders have a message with this id.
+   */
+  deleteMessage(channel: string, id: string, options?: { readonly as?: string }): Promise<void>;
   async deleteMessage(channel: string, id: string, ...extra: unknown[]): Promise<void> {
-    refuseExtra(extra, 'deleteMessage takes only a channel and an id');
+    const [options] = extra;
+    const hasSender = extra.length === 1 && Object.keys(options ?? {}).join() === 'as';
+    if (!hasSender) refuseExtra(extra, 'deleteMessage takes only a channel, an id and { as: user }');
+    // an `as` that is undefined must not widen the deletion
+    const as = hasSender ? ((options as { as?: string }).as ?? '') : undefined;
     // a caller without types may pass null, which means `ALL_MESSAGES`
     checkId(id);
     await this.#ready;
-    await deleteMessages(this.context, channel, id);
+    await deleteMessages(this.context, channel, id, { as });
   }
 
   /** Deletes all messages and keys of the channel. It refuses a second argument, such as the id of a message. */

@@ -7,10 +7,11 @@ import { EventEmitter } from 'node:events';
 import { HalodError } from '../../base/errors.js';
 import type { MissedMessages } from '../../reader/backlog.js';
 import { Dispatcher } from '../../reader/dispatcher.js';
+import { deletionOf } from '../../reader/edits.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import type { Entry } from '../../wire/entry/entry.js';
 import { hasContent, isEnd } from '../../wire/message-kind.js';
-import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
+import type { After, GapReason, ListedDeletion, ServerMessage, WireMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
 import type { StartOptions } from '../../wire/queries.js';
 import type { Stats } from '../process/stats.js';
@@ -39,7 +40,7 @@ export interface AppSubscriptionEvents<T = unknown, Value = unknown> {
    */
   edited: [edit: WireMessage<T>];
   /** The message with this `id` was deleted. If `id` is `null`, all messages so far were deleted. */
-  deleted: [deleted: { readonly id: string | null; readonly position: string }];
+  deleted: [deleted: ListedDeletion];
   /**
    * The subscription's `state` has loaded or changed. With the option `state`, it first fires before `subscribed` and
    * the first message.
@@ -248,9 +249,9 @@ export class AppSubscription<T = unknown, Value = unknown>
     this.#after = message.position;
     if (hasContent(message)) this.#dispatcher.push({ message, before });
     if (message.delete) {
-      const id = message.data as string | null;
-      this.#dispatcher.delete(id);
-      this.emit('deleted', { id, position: message.position });
+      const deletion = deletionOf(message);
+      this.#dispatcher.delete(deletion);
+      this.emit('deleted', deletion);
     }
     if (message.end === 'error') this.#end(new HalodError('aborted', String(message.data)));
     else if (message.end === true) this.close();

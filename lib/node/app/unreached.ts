@@ -9,7 +9,8 @@ import { isLive } from '../../core/cluster/membership/types.js';
 import type { CommitWatcher } from '../../core/log/ports.js';
 import { decodeBase64 } from '../../wire/base64.js';
 import { entryJson } from '../../wire/client/codec-json.js';
-import { type Entry, idToDelete } from '../../wire/entry/entry.js';
+import { targetOf } from '../../wire/entry/deletion.js';
+import type { Entry } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { WireMessage } from '../../wire/messages.js';
 import { parsePosition } from '../../wire/position/position.js';
@@ -94,7 +95,7 @@ export class Unreached implements CommitWatcher, DeliveryWatcher {
   }
 
   onCommitted(entry: Entry): void {
-    if (entry.kind === 'deletion') return this.#awaited.onDeletion(entry.channel, idToDelete(entry));
+    if (entry.kind === 'deletion') return this.#awaited.onDeletion(entry.channel, targetOf(entry));
     if (!isReportable(entry)) return;
     const { channel, user, id, logId, s } = entry;
     const dueAt = this.#ports.context().now() + TIMEOUTS.unreachedAfterMs;

@@ -49,6 +49,7 @@ const OPTION_NAMES: readonly (keyof AppPublishOptions)[] = ['id', 'as', 'keep', 
 /** Number of random bytes in a message id that the node chooses. Few, because the id stays in memory with the message. */
 export const ID_BYTES = 8;
 export const ALL_MESSAGES = null;
+const NO_SENDER = "as must name a user; without it, anyone's message with this id is deleted";
 
 /** A checked message that does not have its random id yet. */
 export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
@@ -94,7 +95,7 @@ export function publishNumbered(
 }
 
 /**
- * Deletes the message with this id, or `ALL_MESSAGES` so far. For a request over a `connection`, retries
+ * Deletes the message with this id, or `ALL_MESSAGES` so far. With `as`, it deletes only that user's message. For a request over a `connection`, retries
  * end when the connection closes, and the error `copies` is not retried, so that the caller learns at once that too few
  * nodes are up.
  * @throws HalodError
@@ -103,11 +104,13 @@ export function deleteMessages(
   context: PublishContext,
   channel: string,
   id: string | null,
-  connection?: Duplex,
+  { as, connection }: { readonly as?: string | undefined; readonly connection?: Duplex } = {},
 ): Promise<PublishedResult> {
   if (id !== ALL_MESSAGES) checkId(id);
+  if (as === '') throw new HalodError('bad-request', NO_SENDER);
+  if (as !== undefined && id === ALL_MESSAGES) throw new HalodError('bad-request', 'as goes with the id of a message');
   const explicitId = context.random.name(ID_BYTES);
-  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, { connection });
+  return store(context, { ...draftOf(channel, id, { as: as ?? '' }), explicitId, kind: 'deletion' }, { connection });
 }
 
 async function store(context: PublishContext, message: Draft, caller: PublishCaller = {}): Promise<PublishedResult> {

@@ -77,16 +77,6 @@ export function withoutData(entry: Entry): Entry {
   return { ...entry, data: 'null', kind: isEnd(entry.kind) ? entry.kind : 'erased' };
 }
 
-/** The id that a deletion deletes, or null for all messages; undefined if the message is not a deletion, or is malformed. */
-export function idToDelete({ kind, data }: Pick<NewMessage, 'kind' | 'data'>): string | null | undefined {
-  try {
-    const id: unknown = kind === 'deletion' ? JSON.parse(data as string) : undefined;
-    return id === null || typeof id === 'string' ? id : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
 export function messageIdOf(m: Pick<NewMessage, 'explicitId' | 'publisher' | 'seq'>): string {
   return m.explicitId === '' ? `${m.publisher}.${m.seq}` : m.explicitId;
 }

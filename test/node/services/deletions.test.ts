@@ -1,4 +1,5 @@
 /** Deleting messages: over HTTP, through a node in the app's own process, and what clients see of it. */
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -87,6 +88,52 @@ for (const transport of ['websocket', 'sse', 'poll'] satisfies TransportName[]) 
     t.deepEqual((await room.history()).messages, []);
   });
 }
+
+test('a user who copies the id of another sender can have only their own message deleted', async (t) => {
+  const node = await startNode(t);
+  const senders = async () => (await node.history('room')).messages.map(({ user, data }) => [user, data]);
+  await node.publish('room', 'from the app', { id: 'a' });
+  for (const as of ['ann', 'bob', 'eve']) await node.publish('room', as, { id: 'a', as });
+  await node.publish('room', 'edited', { replaces: 'a', as: 'ann' });
+  await t.throwsAsync(node.deleteMessage('room', 'a'), { code: 'bad-request', message: /several senders.*`as`/ });
+  t.like(await remove(node, 'room/a'), { status: 400 });
+  t.is((await senders()).length, 4);
+
+  await node.deleteMessage('room', 'a', { as: 'eve' });
+  t.like(await remove(node, 'room/a?as=bob'), { status: 200 });
+  await node.deleteMessage('room', 'a', { as: 'a user without a message' });
+  t.deepEqual(await senders(), [
+    [undefined, 'from the app'],
+    ['ann', 'edited'],
+  ]);
+  await t.throwsAsync(node.publish('room', 1, { id: 'a', as: 'eve' }), { code: 'deleted' });
+  await t.notThrowsAsync(node.publish('room', 'from the app', { id: 'a' }));
+
+  await node.deleteMessage('room', 'a', { as: 'ann' });
+  await node.deleteMessage('room', 'a');
+  t.deepEqual(await senders(), []);
+});
+
+test("a deletion for one user leaves another's value with that id, at the node and at every kind of reader", async (t) => {
+  const node = await startNode(t);
+  const client = connect(node.url);
+  t.teardown(() => client.close());
+  const [page, app] = [client.subscribe('room', { state: true }), node.subscribe('room', { state: true })];
+  const pattern = node.subscribe({ match: 'ro*' });
+  const events: unknown[] = [];
+  page.on('deleted', ({ id, user }) => events.push([id, user]));
+  app.on('message', () => {}).on('deleted', ({ id, user }) => events.push([id, user]));
+  pattern.on('message', () => {}).on('deleted', ({ id, user }) => events.push([id, user]));
+  await once(pattern, 'subscribed');
+  const { position } = await node.publish('room', 0);
+  for (const as of ['ann', 'eve']) await node.publish('room', 1, { id: 'a', key: as, as });
+  await until(() => page.state.size === 2 && app.state.size === 2);
+  await node.deleteMessage('room', 'a', { as: 'eve' });
+  await until(() => events.length === 3);
+  t.deepEqual(events, new Array(3).fill(['a', 'eve']));
+  for (const state of [page.state, app.state, await node.channelState('room')]) t.deepEqual([...state.keys()], ['ann']);
+  t.like((await node.history('room', { after: position })).deleted, [{ id: 'a', user: 'eve' }]);
+});
 
 test('readers do not mistake a deleted message for a lost one', async (t) => {
   const node = await startNode(t);

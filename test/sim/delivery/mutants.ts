@@ -217,8 +217,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'copies keep deleted messages',
     edit: {
       file: 'core/log/storage/deletions',
-      find: 'channel.addDeletion({ stamp, id, askedAt });',
-      replace: 'if (!channel.slot.isServed) return; channel.addDeletion({ stamp, id, askedAt });',
+      find: 'channel.addDeletion({ stamp, target, askedAt });',
+      replace: 'if (!channel.slot.isServed) return; channel.addDeletion({ stamp, target, askedAt });',
     },
     scenarios: ['deleted'],
     profiles: [],

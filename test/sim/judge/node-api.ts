@@ -41,7 +41,8 @@ export class NodeApi implements ChannelApi {
     const onResult = (result: AppendResult): void =>
       this.later(() => done(result.ok ? result : new HalodError(result.code, result.message)));
     this.call((core, now) => {
-      const message = { ...item, user: write.user, explicitId: id ?? core.newId(), publisher: '', seq: 0 };
+      const user = write.sender ?? write.user;
+      const message = { ...item, user, explicitId: id ?? core.newId(), publisher: '', seq: 0 };
       core.publish({ ...message, firstTriedAt: now, done: onResult }, now);
     });
   }

@@ -144,7 +144,8 @@ export class UserProgram extends ConnectedProgram implements Program, ClientApi 
     const texts = message.delete || message.repeats !== undefined ? [] : textsIn(message.data);
     for (const text of texts)
       events.push({ at: this.#time, type: 'message', text, id: message.id, user: message.user });
-    if (message.delete) events.push({ at: this.#time, type: 'deleted', id: message.data as string | null });
+    if (message.delete)
+      events.push({ at: this.#time, type: 'deleted', id: message.data as string | null, user: message.user });
     if (message.delete && message.data === null) return this.#reload(room);
     if (!message.delete && message.key === undefined) return;
     room.loading?.push(message);

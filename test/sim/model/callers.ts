@@ -114,7 +114,9 @@ export class Callers {
     const target = of === undefined ? undefined : this.#writes.get(of)?.id;
     if (of !== undefined && target === undefined) return;
     const calledAt = this.#ports.now();
-    const write = this.#begin({ ...fields, text: textOfNumber(number), target, calledAt });
+    const namesSender = fields.kind === 'delete' && number % 2 === 0;
+    const sender = namesSender ? this.#writes.get(of!)!.user : undefined;
+    const write = this.#begin({ ...fields, text: textOfNumber(number), target, sender, calledAt });
     this.#writes.set(number, write);
     if (write.id !== undefined) this.#withOwnId.push(write);
     if (node !== undefined) return this.#attempt(write, node, calledAt + GIVE_UP_MS);

@@ -342,6 +342,6 @@ export function edits(edit: Write, write: Write): boolean {
   return edit.kind === 'edit' && edit.user === write.user && edit.target === messageIdOf(write);
 }
 
-function deletes(deletion: Write, write: Write): boolean {
-  return deletion.kind === 'clear' || (deletion.kind === 'delete' && deletion.target === messageIdOf(write));
+export function deletes({ kind, target, sender }: Write, write: Write): boolean {
+  return kind === 'clear' || (kind === 'delete' && target === messageIdOf(write) && (!sender || sender === write.user));
 }

@@ -25,6 +25,8 @@ export interface Write {
   readonly key?: string | undefined;
   /** The id of the message to edit or delete. */
   readonly target?: string | undefined;
+  /** The user whose message a deletion names, as with the option `as`. */
+  readonly sender?: string | undefined;
   readonly ifAbsent?: boolean | undefined;
   /** `while: 'connected'` */
   readonly isBound?: boolean | undefined;
@@ -69,7 +71,7 @@ export interface WorkerLease {
 export type ReaderEvent = { readonly at: number; readonly currentAt?: number; readonly lease?: WorkerLease } & (
   | { readonly type: 'message'; readonly text: string; readonly id: string; readonly user?: string | undefined }
   /** `id` is null if the channel was cleared. */
-  | { readonly type: 'deleted'; readonly id: string | null }
+  | { readonly type: 'deleted'; readonly id: string | null; readonly user?: string | undefined }
   /** `isOfAll`: a pattern or a group is told that messages of any channel may be missing. */
   | { readonly type: 'gap'; readonly reason: string; readonly isOfAll?: boolean }
 );
@@ -236,8 +238,16 @@ export const dataOf = ({ text, bytes }: Pick<Write, 'text' | 'bytes'>): string =
 export const seconds = (ms: number): string => (ms === NEVER ? 'never' : `${(ms / 1_000).toFixed(3)}s`);
 
 export function describeWrite(write: Write): string {
-  const { kind, text, user, id, key, target, ifAbsent, isBound, calledAt, returnedAt, outcome } = write;
-  const words = [kind, key ?? target, ifAbsent && 'ifAbsent', isBound && 'bound', text, id && `id ${id}`];
+  const { kind, text, user, id, key, target, sender, ifAbsent, isBound, calledAt, returnedAt, outcome } = write;
+  const words = [
+    kind,
+    key ?? target,
+    sender && `of ${sender}`,
+    ifAbsent && 'ifAbsent',
+    isBound && 'bound',
+    text,
+    id && `id ${id}`,
+  ];
   const when = `${seconds(calledAt)} to ${seconds(returnedAt)}`;
   return `[${words.filter(Boolean).join(' ')} by ${user || 'the app'}, ${when}: ${outcome}]`;
 }

@@ -1,5 +1,5 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import { ChannelModel, edits, hasSameId, LATE_MS, messageIdOf, removalsFillAt } from './channel-model.js';
+import { ChannelModel, deletes, edits, hasSameId, LATE_MS, removalsFillAt } from './channel-model.js';
 import { judgeDelay } from './delays.js';
 import { Excused } from './excuses.js';
 import { judgeFailingJobs } from './failing-jobs.js';
@@ -167,9 +167,7 @@ class Judge {
       case 'ended':
         return earlier.some((end) => end.kind === 'end' && channel.deletionOf(end, calledAt) === undefined);
       case 'deleted':
-        return earlier.some(
-          ({ kind, target }) => kind === 'clear' || (kind === 'delete' && target === messageIdOf(write)),
-        );
+        return earlier.some((other) => deletes(other, write));
       case 'not-found':
       case 'forbidden':
         return !channel.stored.some(
@@ -179,8 +177,11 @@ class Judge {
             channel.isBefore(message, write) &&
             this.#isListed(channel, message, returnedAt),
         );
-      case 'bad-request':
-        return earlier.some(({ key, id }) => key !== undefined && id === write.target);
+      case 'bad-request': {
+        const named = earlier.filter(({ id }) => id === write.target);
+        if (write.kind === 'delete') return !write.sender && new Set(named.map(({ user }) => user)).size > 1;
+        return named.some(({ key }) => key !== undefined);
+      }
       case 'unavailable':
         // docs/faults.md: the lost nodes of a failed deploy look like the other side of a partition
         return (write.ifAbsent && this.#timeline.hasLostNodesInDeploy(returnedAt)) || undefined;
@@ -295,7 +296,9 @@ class Judge {
     for (const event of reading.events) {
       if (event.type === 'gap') gaps.push(event.at);
       else if (event.type === 'deleted') {
-        for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
+        for (const [write, id] of screen)
+          if (event.id === null || (event.id === id && (!event.user || event.user === write.user)))
+            screen.delete(write);
       } else {
         const currentAt = event.currentAt ?? reading.calledAt;
         for (const write of this.#shown(event.text, reading.channel, where, currentAt, event.at)) {

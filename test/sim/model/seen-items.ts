@@ -17,7 +17,7 @@ export const gapOf = (channel: string, reason: string): SeenItem['events'] => [
 
 /** What a reader makes of a message. As in the library, a value that a node publishes again only changes the state. */
 export function eventsOf(message: WireMessage): SeenItem['events'] {
-  if (message.delete) return [{ type: 'deleted', id: message.data as string | null }];
+  if (message.delete) return [{ type: 'deleted', id: message.data as string | null, user: message.user }];
   const texts = message.repeats === undefined ? textsIn(message.data) : [];
   return texts.map((text) => ({ type: 'message', text, id: message.id }));
 }

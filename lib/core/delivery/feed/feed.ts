@@ -5,7 +5,8 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
-import { copyOf, type Entry, ephemeralEntry, idToDelete, positionAfter } from '../../../wire/entry/entry.js';
+import { type DeletionTarget, targetOf, targetsOf } from '../../../wire/entry/deletion.js';
+import { copyOf, type Entry, ephemeralEntry, positionAfter } from '../../../wire/entry/entry.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
 import { isEnd } from '../../../wire/message-kind.js';
@@ -37,9 +38,9 @@ const ORPHANED: FeedState = { kind: 'orphaned' };
 /** Must never be changed: all feeds without a position share it. */
 const EMPTY_CURSOR = new Map<LogId, number>();
 const NO_READERS: ReadonlySet<FeedReader> = new Set();
-/** Stands for the id of an end that this feed has not delivered itself. */
-const UNKNOWN_END_ID = '';
-/** What `idToDelete` returns for a deletion that clears the channel. */
+/** Stands for an end that this feed has not delivered itself. */
+const UNKNOWN_END: readonly DeletionTarget[] = [];
+/** What `targetOf` returns for a deletion that clears the channel. */
 const ALL_MESSAGES = null;
 const VALUE_CHARS_HASHED = 64;
 
@@ -64,7 +65,7 @@ export class Feed {
   /** Part of the hash of keyed messages. After a gap the owner may reuse their ids, and readers need the new values. */
   #gapCount = 0;
   /** The id of the message that ended the channel; null if the channel has not ended. */
-  #endId: string | null = null;
+  #end: readonly DeletionTarget[] | null = null;
   #cursor = EMPTY_CURSOR;
   /** Invariant: each reader is either here or in `liveReaders`, and this is null instead of empty. */
   #laggingReaders: Set<FeedReader> | null = null;
@@ -107,7 +108,7 @@ export class Feed {
 
   /** The channel has ended, and live readers have its last message. */
   get hasEnded(): boolean {
-    return this.#endId !== null;
+    return this.#end !== null;
   }
 
   /** Readers in state `waiting` or `catching`. */
@@ -171,7 +172,7 @@ export class Feed {
       onLagging();
     });
     this.#restartFrom(head);
-    this.#endId = hasEnded ? UNKNOWN_END_ID : null;
+    this.#end = hasEnded ? UNKNOWN_END : null;
   }
 
   /** The owner has begun a stream. A feed with live readers keeps its cursor, and any other starts at `position`. */
@@ -181,9 +182,9 @@ export class Feed {
     else this.#restartFrom(position);
     this.#lastOwner = owner;
     this.#streamedCount = 0;
-    if (hasEnded) this.#endId = UNKNOWN_END_ID;
+    if (hasEnded) this.#end = UNKNOWN_END;
     // a continued feed keeps its end until an entry of the stream reopens the channel
-    else if (!isContinued) this.#endId = null;
+    else if (!isContinued) this.#end = null;
   }
 
   /** Moves the feed back to an earlier position. Live readers will skip the entries that they already have. */
@@ -234,7 +235,7 @@ export class Feed {
     if (entry.s === 0) return;
     if (this.#mayHaveDuplicates && this.#deliveredIds.has(this.#hashOf(entry), entry.time))
       return this.deliverPosition(parsePosition(positionAfter(entry)));
-    const clearsChannel = idToDelete(entry) === ALL_MESSAGES;
+    const clearsChannel = targetOf(entry) === ALL_MESSAGES;
     // after a clearing, publishers may use all ids again
     if (clearsChannel) this.#idSeed = this.#deliveredIds.newSeed();
     // the message may have been erased by a clearing, which has already freed its id
@@ -247,7 +248,7 @@ export class Feed {
     if (this.#cursor === EMPTY_CURSOR) this.#cursor = new Map();
     this.#cursor.set(stored.logId, stored.s);
     if (this.#cursor.size > LIMITS.positionLogsMax) this.#cursor = new Map(shortened(this.#cursor));
-    this.#endId = endIdAfter(stored, this.#endId);
+    this.#end = endAfter(stored, this.#end);
     const entry = this.#lasting(stored);
     // readers that wait for their turn may yet skip this entry, so `endBatch` has to check them
     if (this.liveReaders.isLarge && (entry.key !== undefined || entry.kind === 'deletion'))
@@ -321,12 +322,12 @@ export class Feed {
 }
 
 /** A feed on a node other than the owner has no `Channel` to ask, so it tracks the end from the entries that it delivers. */
-function endIdAfter(entry: Entry, endId: string | null): string | null {
-  if (isEnd(entry.kind)) return entry.id;
+function endAfter(entry: Entry, end: readonly DeletionTarget[] | null): readonly DeletionTarget[] | null {
+  if (isEnd(entry.kind)) return targetsOf(entry.id, entry.user);
   // an entry with a version changes a key, which the owner also does after the end
-  if (endId === null || entry.version !== undefined) return endId;
+  if (end === null || entry.version !== undefined) return end;
   // the channel is open again if its end is deleted, if it is cleared, or if a new message follows
-  const deleted = idToDelete(entry);
-  const deletesOtherMessage = typeof deleted === 'string' && deleted !== endId;
-  return deletesOtherMessage ? endId : null;
+  const deleted = targetOf(entry);
+  const deletesOtherMessage = typeof deleted === 'string' && !end.includes(deleted);
+  return deletesOtherMessage ? end : null;
 }

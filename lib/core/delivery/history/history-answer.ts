@@ -14,7 +14,11 @@ export function historyAnswer<Message>(result: HistoryResult, render: (entry: En
   const edited = shown.filter(({ replaces }) => replaces !== undefined).map(render);
   const deleted = entries
     .filter(({ kind }) => kind === 'deletion')
-    .map((entry) => ({ id: JSON.parse(entry.data as string) as string | null, position: positionAfter(entry) }));
+    .map((entry) => ({
+      id: JSON.parse(entry.data as string) as string | null,
+      ...(entry.user !== '' && { user: entry.user }),
+      position: positionAfter(entry),
+    }));
   return {
     messages: shown.filter(({ replaces }) => replaces === undefined).map(render),
     position: formatPosition(position),

@@ -1,6 +1,6 @@
 /** On the reader's node: the items that a stream has merged recently, in order. The stream's readers take their pages from here. */
 
-import { idToDelete } from '../../../wire/entry/entry.js';
+import { type DeletionTarget, targetOf, targetsOf } from '../../../wire/entry/deletion.js';
 import type { GapReason } from '../../../wire/messages.js';
 import { entryItem, gapItem, type PatternItem, unpooledCopiesOf } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
@@ -88,9 +88,9 @@ export class ItemWindow {
   /** A gap counts as a clearing of its channel. */
   addDeletion(item: PatternItem): void {
     const entry = fieldsOf(item);
-    const id = entry === undefined ? null : idToDelete(entry);
-    if (id === undefined) return;
-    const name = `${item.channel}\n${id ?? ALL_IDS}`;
+    const target = entry === undefined ? null : targetOf(entry);
+    if (target === undefined) return;
+    const name = `${item.channel}\n${target ?? ALL_IDS}`;
     const known = this.#deletions.get(name);
     const stamp = Math.max(entry?.stamp ?? item.stamp, known?.stamp ?? 0);
     const placeStamp = Math.max(item.stamp, known?.placeStamp ?? 0);
@@ -140,9 +140,9 @@ export class ItemWindow {
     const withdrawn = this.#withdrawn.get(item.channel);
     if (withdrawn !== undefined && item.stamp <= withdrawn.upTo)
       return { ...gapItem(item.stamp, item.rank, item.channel, withdrawn.reason), via: item.via };
-    const isDeletedBy = (id: string): boolean =>
-      entry.dataStamp < (this.#deletions.get(`${item.channel}\n${id}`)?.stamp ?? 0);
-    if (!isDeletedBy(ALL_IDS) && !isDeletedBy(entry.deletedAs)) return item;
+    const isDeletedBy = (target: DeletionTarget): boolean =>
+      entry.dataStamp < (this.#deletions.get(`${item.channel}\n${target}`)?.stamp ?? 0);
+    if (!isDeletedBy(ALL_IDS) && !targetsOf(entry.deletedAs, entry.user).some(isDeletedBy)) return item;
     if (entry.tagged?.key === undefined) return null;
     const erased = { ...entryItem(item.stamp, item.rank, item.channel, entry), via: item.via };
     fieldsOf(erased)!.erase();

@@ -82,7 +82,7 @@ export class CommitReplay {
       if (entry.isMessage && isWriter(failed, log)) {
         const message = entry.toEntry(log.id, channel.name, channel.othersInHead(log));
         // a deleted message may not be erased yet
-        if ((channel.deletionOf(message.id)?.stamp ?? 0) < entry.stamp) commits.onCommitted(message);
+        if ((channel.deletionOf(message.id, message.user)?.stamp ?? 0) < entry.stamp) commits.onCommitted(message);
       }
       yield COST.send;
     }

@@ -1,10 +1,13 @@
 /** Decides at the owner whether a message may set a key, or edit or delete another message. Each `refusalOf…` returns null if it may. */
 
-import { ANONYMOUS, type AppendResult, type Entry, idToDelete } from '../../../wire/entry/entry.js';
+import { idOfTarget, targetOf } from '../../../wire/entry/deletion.js';
+import { ANONYMOUS, type AppendResult, type Entry } from '../../../wire/entry/entry.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
+import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { refusal } from '../append.js';
 import type { Channel } from '../storage/channel.js';
 import { findMessage, idEditedBy } from '../storage/edits.js';
+import { editOf } from '../storage/entries.js';
 import { growthOf, isShown } from '../storage/keys/keys.js';
 import { entryOfValue } from '../storage/keys/values.js';
 import type { ChannelStore } from '../storage/store.js';
@@ -34,6 +37,10 @@ const NEEDS_USER = refusal(
 const NOT_OWN = refusal('forbidden', 'only its sender may edit a message; an app names the sender with `as`');
 const NO_MESSAGE = refusal('not-found', 'the history of the channel has no message with the id in `replaces`');
 const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
+const SEVERAL_SENDERS = refusal(
+  'bad-request',
+  'several senders have a message with this id, so nothing was deleted; name the user whose message to delete with `as`',
+);
 const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited; set the key again');
 
 export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): AppendResult | null {
@@ -102,12 +109,29 @@ export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, 
   return message.tagged?.key === undefined ? null : NOT_EDITABLE;
 }
 
-/** Refuses only a deletion that names an edit instead of the edited message. */
+/** Refuses a deletion that could mean the messages of several senders, or that names an edit instead of the edited message. */
 export function refusalOfDeletion(store: ChannelStore, deletion: Entry): AppendResult | null {
   const channel = store.channel(deletion.channel);
-  const id = idToDelete(deletion);
-  if (!channel?.hasEdits || typeof id !== 'string' || findMessage(store, channel, id) !== undefined) return null;
+  const target = targetOf(deletion);
+  if (typeof target !== 'string') return null;
+  const id = idOfTarget(target);
+  if (deletion.user === '' && sendersOf(store, deletion.channel, id).size > 1) return SEVERAL_SENDERS;
+  if (!channel?.hasEdits || findMessage(store, channel, id) !== undefined) return null;
   const edited = idEditedBy(store, channel, id);
   if (edited === undefined || edited === id) return null;
   return refusal('bad-request', `this is the id of an edit; delete its message, ${edited}, or edit that again`);
+}
+
+/** The senders of the messages and values with this id that are not deleted. Readers cannot tell visitors from the app, so both are ''. */
+function sendersOf(store: ChannelStore, name: string, id: string): Set<string> {
+  const senders = new Set<string>();
+  const add = (entry: EntryReader): void => {
+    if (entry.isErased || entry.isDeletion || entry.deletedAs !== id) return;
+    senders.add(entry.user === ANONYMOUS ? '' : entry.user);
+  };
+  const channel = store.channel(name);
+  for (const address of channel ? store.entries.candidates(channel, [id, editOf(id)]) : [])
+    add(store.entryAt(channel!, address));
+  for (const kept of store.keys.of(name)?.keptWithId(id) ?? []) add(store.keys.read(kept));
+  return senders;
 }

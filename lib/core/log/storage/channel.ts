@@ -4,6 +4,7 @@
  */
 
 import { TIMEOUTS } from '../../../base/timeouts.js';
+import { type DeletionTarget, targetsOf } from '../../../wire/entry/deletion.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../wire/ids.js';
@@ -30,14 +31,14 @@ export const CHANNEL_BYTES = 420;
 /** The `askedAt` of a deletion that another process has stored. Its entry does not say when the app asked for it. */
 export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;
 
-/** The `id` of a clearing, which is the deletion of a channel's whole history. */
+/** The `target` of a clearing, which is the deletion of a channel's whole history. */
 export const ALL_MESSAGES = null;
 
 /** Deletes messages that come before it in the channel's order. */
 export interface Deletion {
   readonly stamp: number;
-  /** The id of the message to delete, or `ALL_MESSAGES`. */
-  readonly id: string | null;
+  /** The message to delete, or `ALL_MESSAGES`. */
+  readonly target: DeletionTarget | null;
   /** When the app asked for it, by this node's monotonic clock. */
   readonly askedAt: number;
 }
@@ -99,7 +100,7 @@ export class Channel {
   #edits = 0;
   #chunks = 0;
   /** Of the deletions that are held, the newest for each id; null if there are none. */
-  #deletions: Map<Deletion['id'], Deletion> | null = null;
+  #deletions: Map<Deletion['target'], Deletion> | null = null;
   #ids: IdIndex | null = null;
   #clearedStamp = 0;
   #removedClearing = 0;
@@ -270,21 +271,25 @@ export class Channel {
     return this.#deletions?.size ?? 0;
   }
 
-  /** Of the stored deletions, the newest for each id. */
+  /** Of the stored deletions, the newest for each target. */
   get deletions(): Iterable<Deletion> {
     return this.#deletions?.values() ?? [];
   }
 
-  /** The newest deletion that names this id. */
-  deletionNaming(id: Deletion['id']): Deletion | undefined {
-    return this.#deletions?.get(id);
+  /** The newest deletion with this target. */
+  deletionNaming(target: Deletion['target']): Deletion | undefined {
+    return this.#deletions?.get(target);
   }
 
-  /** The newest deletion that applies to messages with this id. */
-  deletionOf(id: string): Deletion | undefined {
-    const named = this.deletionNaming(id);
-    const all = this.deletionNaming(ALL_MESSAGES);
-    return (named?.stamp ?? 0) > (all?.stamp ?? 0) ? named : all;
+  /** The newest deletion or clearing that applies to this user's message with this id. */
+  deletionOf(id: string, user: string): Deletion | undefined {
+    if (this.#deletions === null) return undefined;
+    let newest = this.deletionNaming(ALL_MESSAGES);
+    for (const target of targetsOf(id, user)) {
+      const named = this.deletionNaming(target);
+      if ((named?.stamp ?? 0) > (newest?.stamp ?? 0)) newest = named;
+    }
+    return newest;
   }
 
   /** Null while the channel is short enough to be searched without an index. */
@@ -487,16 +492,16 @@ export class Channel {
   }
 
   addDeletion(deletion: Deletion): void {
-    const { id, stamp } = deletion;
+    const { target, stamp } = deletion;
     this.#deletions ??= new Map();
-    if (stamp >= (this.#deletions.get(id)?.stamp ?? 0)) this.#deletions.set(id, deletion);
+    if (stamp >= (this.#deletions.get(target)?.stamp ?? 0)) this.#deletions.set(target, deletion);
   }
 
   /** Retention removes the entry of a deletion. */
-  removeDeletion(id: Deletion['id'], stamp: number): void {
-    if (id === ALL_MESSAGES) this.onRemovedClearing(stamp);
-    if (this.#deletions?.get(id)?.stamp !== stamp) return;
-    this.#deletions.delete(id);
+  removeDeletion(target: Deletion['target'], stamp: number): void {
+    if (target === ALL_MESSAGES) this.onRemovedClearing(stamp);
+    if (this.#deletions?.get(target)?.stamp !== stamp) return;
+    this.#deletions.delete(target);
     if (this.#deletions.size === 0) this.#deletions = null;
   }
 

@@ -346,7 +346,7 @@ export class Deduplicator {
     const idsAfter = wasCleared ? 0 : this.#idsAfter(channel, request);
     const precedesClearing = idsAfter < channel.clearedStamp;
     const precedesDeletion =
-      precedesClearing || (channel.hasDeletions && wasTriedBefore(channel.deletionOf(entry.id), request));
+      precedesClearing || (channel.hasDeletions && wasTriedBefore(channel.deletionOf(entry.id, entry.user), request));
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
     const address = this.#entries.find(channel, entry, idsAfter);
@@ -403,7 +403,7 @@ export class Deduplicator {
   /** `address`: of the message's entry; undefined if retention has removed it. */
   #isDeleted(channel: Channel, entry: Entry, address: number | undefined): boolean {
     if (address !== undefined) return this.#entryAt(channel, address).isErased;
-    const hasOwnDeletion = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
+    const hasOwnDeletion = (channel.deletionOf(entry.id, entry.user)?.stamp ?? 0) > channel.clearedStamp;
     return hasOwnDeletion || this.#has(channel, hashOfDeleted(channel, entry));
   }
 

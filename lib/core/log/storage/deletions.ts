@@ -1,8 +1,8 @@
 /**
- * Erases the data of deleted messages. A deletion is an entry too. It names one id, or null for all earlier messages, and is then
+ * Erases the data of deleted messages. A deletion is an entry too. It names one message, or all earlier ones, and is then
  * called a clearing. docs/design/channels.md explains why a deleted message cannot come back.
  */
-import { idToDelete } from '../../../wire/entry/entry.js';
+import { type DeletionTarget, idOfTarget, isTarget, targetOf, targetsOf } from '../../../wire/entry/deletion.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { COST, type Slices, type Work } from '../../runtime/slices.js';
 import { ALL_MESSAGES, type Channel } from './channel.js';
@@ -23,8 +23,8 @@ export class Deletions {
   readonly #keys: KeyStore;
   readonly #slices: Slices;
   readonly #onShown: OnShown;
-  /** The deleted ids that `eraseDuplicates` has to check, each with the time at which its wait began, or null. */
-  readonly #uncheckedIds = new Map<Channel, Map<string, number | null>>();
+  /** The targets that `eraseDuplicates` has to check, each with the time at which its wait began, or null. */
+  readonly #uncheckedIds = new Map<Channel, Map<DeletionTarget, number | null>>();
   /** Invariant: it never falls, because compaction compares it with an earlier value. */
   #staleMarks = 0;
   /** Invariant: the sum of `deletedIds` over all channels. */
@@ -87,26 +87,27 @@ export class Deletions {
       this.#addClearedBytes(channel, entry.length);
     }
     if (!entry.isDeletion) {
-      if (channel.hasDuplicates) this.#checkLater(channel, entry.deletedAs);
+      if (channel.hasDuplicates)
+        for (const target of targetsOf(entry.deletedAs, entry.user)) this.#checkLater(channel, target);
       return this.#eraseIfDeleted(channel, address);
     }
     const { stamp } = entry;
-    const id = idToDelete(entry);
-    if (id === undefined) return;
+    const target = targetOf(entry);
+    if (target === undefined) return;
     this.markJournalStale();
     this.#count -= channel.deletedIds;
-    channel.addDeletion({ stamp, id, askedAt });
+    channel.addDeletion({ stamp, target, askedAt });
     this.#count += channel.deletedIds;
-    if (id === ALL_MESSAGES) return this.#clear(channel, stamp, now);
-    this.earlyErasures.onDeletion(channel.name, id, stamp);
-    this.#keys.onDeletion(channel.name, id, stamp);
-    this.eraseNamed(channel, id);
-    if (channel.hasDuplicates) this.#checkLater(channel, id);
+    if (target === ALL_MESSAGES) return this.#clear(channel, stamp, now);
+    this.earlyErasures.onDeletion(channel.name, target, stamp);
+    this.#keys.onDeletion(channel.name, target, stamp);
+    this.eraseNamed(channel, target);
+    if (channel.hasDuplicates) this.#checkLater(channel, target);
   }
 
-  #checkLater(channel: Channel, id: string): void {
-    if (channel.deletionNaming(id) === undefined) return;
-    this.#uncheckedIds.set(channel, (this.#uncheckedIds.get(channel) ?? new Map()).set(id, null));
+  #checkLater(channel: Channel, target: DeletionTarget): void {
+    if (channel.deletionNaming(target) === undefined) return;
+    this.#uncheckedIds.set(channel, (this.#uncheckedIds.get(channel) ?? new Map()).set(target, null));
   }
 
   get hasUncheckedIds(): boolean {
@@ -122,46 +123,52 @@ export class Deletions {
     isLinkedToAll: () => boolean,
     confirmComplete: (channel: Channel, at: number) => boolean,
   ): Generator<number, void> {
-    for (const [channel, ids] of this.#uncheckedIds) {
-      for (const [id, since] of ids) {
+    for (const [channel, targets] of this.#uncheckedIds) {
+      for (const [target, since] of targets) {
         const { now } = this.#slices;
-        const stamp = channel.deletionNaming(id)?.stamp ?? 0;
-        if (stamp <= channel.clearedStamp) ids.delete(id);
-        else if (!isLinkedToAll()) ids.set(id, null);
+        const stamp = channel.deletionNaming(target)?.stamp ?? 0;
+        if (stamp <= channel.clearedStamp) targets.delete(target);
+        else if (!isLinkedToAll()) targets.set(target, null);
         else {
-          const candidates = [...this.#entries.candidates(channel, [id, editOf(id)])];
-          const duplicates = candidates.filter((address) => this.#repeatsDeleted(channel, address, id, stamp));
+          const candidates = [...this.#candidates(channel, target)];
+          const duplicates = candidates.filter((address) => this.#repeatsDeleted(channel, address, target, stamp));
           const mayErase = duplicates.length === 0 || confirmComplete(channel, since ?? now);
-          if (since === null) ids.set(id, now);
+          if (since === null) targets.set(target, now);
           else if (mayErase) {
-            ids.delete(id);
+            targets.delete(target);
             for (const address of duplicates) this.#erase(channel, address);
           }
         }
         yield COST.update;
       }
-      if (ids.size === 0) this.#uncheckedIds.delete(channel);
+      if (targets.size === 0) this.#uncheckedIds.delete(channel);
     }
   }
 
-  /** Whether the entry still has the data of a message to which the held deletion with this id and stamp applies. */
-  #repeatsDeleted(channel: Channel, address: number, id: string, stamp: number): boolean {
+  /** Whether the entry still has the data of a message to which the held deletion with this target and stamp applies. */
+  #repeatsDeleted(channel: Channel, address: number, target: DeletionTarget, stamp: number): boolean {
     const entry = this.#entries.at(address);
-    if (!entry.isDuplicate || entry.isErased || entry.isDeletion || entry.deletedAs !== id) return false;
+    if (!entry.isDuplicate || entry.isErased || entry.isDeletion || !isEntryOf(target, entry)) return false;
     // an original that retention has removed is older than any held deletion
     if (this.#deduplicator.isOriginalRemoved(channel, address)) return true;
     const others = channel.otherEntriesOf(address);
-    return others.some((other) => this.#entries.stampOf(other) < stamp && this.#entries.at(other).deletedAs === id);
+    return others.some((other) => this.#entries.stampOf(other) < stamp && isEntryOf(target, this.#entries.at(other)));
   }
 
-  /** Erases the entries in the channel to which a deletion of this id applies. */
-  eraseNamed(channel: Channel, id: string): void {
-    for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
+  /** Erases the entries in the channel to which a deletion with this target applies. */
+  eraseNamed(channel: Channel, target: DeletionTarget): void {
+    for (const other of this.#candidates(channel, target)) this.#eraseIfDeleted(channel, other);
+  }
+
+  /** The addresses of entries that may be the target or its edits, the newest first. */
+  #candidates(channel: Channel, target: DeletionTarget): Iterable<number> {
+    const id = idOfTarget(target);
+    return this.#entries.candidates(channel, [id, editOf(id)]);
   }
 
   /** A later clearing or deletion applies to the entry's data. The deletion is in the channel, or is kept as a tombstone. */
   isDeleted(channel: Channel, entry: EntryReader): boolean {
-    const deletedStamp = Math.max(channel.clearedStamp, channel.deletionNaming(entry.deletedAs)?.stamp ?? 0);
+    const deletedStamp = Math.max(channel.clearedStamp, channel.deletionOf(entry.deletedAs, entry.user)?.stamp ?? 0);
     return entry.dataStamp < deletedStamp || this.#keys.isDeleted(entry);
   }
 
@@ -211,16 +218,16 @@ export class Deletions {
     const entry = entries.at(channel.at(index)!);
     if (channel.parts.length === 1 || !entry.isDeletion) return false;
     const { stamp } = entry;
-    const id = idToDelete(entry);
-    if (typeof id !== 'string')
+    const target = targetOf(entry);
+    if (typeof target !== 'string')
       return channel.parts.some(({ log }) => {
         const next = entries.firstOf(channel, log, index + 1);
         return next !== undefined && readerHas(next);
       });
-    for (const other of entries.candidates(channel, [id, editOf(id)])) {
+    for (const other of this.#candidates(channel, target)) {
       if (entries.stampOf(other) <= stamp) break;
       const later = entries.at(other);
-      if (!later.isEdit && later.deletedAs === id && readerHas(other)) return true;
+      if (!later.isEdit && isEntryOf(target, later) && readerHas(other)) return true;
     }
     return false;
   }
@@ -230,10 +237,10 @@ export class Deletions {
     const entry = this.#entries.at(address);
     if (channel.length === 1 || entry.stamp >= channel.clearedStamp) this.cleared.delete(channel);
     if (entry.stamp < channel.clearedStamp) this.#addClearedBytes(channel, -entry.length);
-    const id = entry.isDeletion ? idToDelete(entry) : undefined;
-    if (id === undefined) return;
+    const target = entry.isDeletion ? targetOf(entry) : undefined;
+    if (target === undefined) return;
     this.#count -= channel.deletedIds;
-    channel.removeDeletion(id, entry.stamp);
+    channel.removeDeletion(target, entry.stamp);
     this.#count += channel.deletedIds;
   }
 
@@ -265,4 +272,8 @@ export class Deletions {
     const { user, publisher, seq } = this.#entries.at(address);
     return others.filter((other) => hasSameNumber(this.#entries.at(other), { user, publisher, seq }));
   }
+}
+
+function isEntryOf(target: DeletionTarget, entry: EntryReader): boolean {
+  return isTarget(target, entry.deletedAs, entry.user);
 }

@@ -4,7 +4,7 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
-import { idToDelete } from '../../../wire/entry/entry.js';
+import { targetOf } from '../../../wire/entry/deletion.js';
 import { placeEntry, roomFor, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryBytes } from '../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
@@ -368,7 +368,7 @@ export class ChannelStore {
     this.lateArrivals.onMissed(channel, entry.stamp);
     this.deletions.markJournalStale();
     this.deduplicator.onEntryLate(channel, entry, now);
-    const isClearing = entry.isDeletion && idToDelete(entry) === ALL_MESSAGES;
+    const isClearing = entry.isDeletion && targetOf(entry) === ALL_MESSAGES;
     if (isClearing) this.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
@@ -415,10 +415,9 @@ export class ChannelStore {
     // a peer may still have a tombstone that has expired here
     const repeatsRemoval = entry.isNull && !previous?.length && entry.s <= (slot.seenUpTo(entry.log) ?? 0);
     const isNewValue = this.keys.addKeptEntry(entry, isDeleted, now);
-    if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
+    if (entry.isDeletion) this.deletions.eraseNamed(channel, targetOf(entry)!);
     const { earlyErasures } = this.deletions;
-    const isMissedDeletion =
-      entry.isDeletion && earlyErasures.onDeletion(channel.name, idToDelete(entry)!, entry.stamp);
+    const isMissedDeletion = entry.isDeletion && earlyErasures.onDeletion(channel.name, targetOf(entry)!, entry.stamp);
     const hasChanged = (isNewValue && !repeatsRemoval) || isMissedDeletion || this.keys.count < valuesBefore;
     const precedesDeletion = isNewValue && isSameVersion && !isDeleted;
     if (precedesDeletion) earlyErasures.add(entry, channel.slot.isServed, now);

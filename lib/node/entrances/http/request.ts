@@ -22,13 +22,18 @@ export function channelFrom(rest: string | null, query: URLSearchParams): string
 
 /**
  * The channel and the message id of a DELETE, from the path or else from the query. `id` is null for the whole history.
+ * `as` names the message's sender.
  * @throws HalodError
  */
-export function deletionFrom(rest: string | null, query: URLSearchParams): { channel: string; id: string | null } {
-  if (rest === null) return { channel: channelFrom(null, query), id: onlyValue(query, 'id') };
+export function deletionFrom(
+  rest: string | null,
+  query: URLSearchParams,
+): { channel: string; id: string | null; as: string | undefined } {
+  const as = onlyValue(query, 'as') ?? undefined;
+  if (rest === null) return { channel: channelFrom(null, query), id: onlyValue(query, 'id'), as };
   const [channel, id, ...more] = rest.split('/');
   if (more.length > 0) throw new HalodError('bad-request', 'a channel in a path must be percent-encoded');
-  return { channel: channelFrom(channel!, query), id: id === undefined ? null : decoded(id, 'id') };
+  return { channel: channelFrom(channel!, query), id: id === undefined ? null : decoded(id, 'id'), as };
 }
 
 /** A DELETE would ignore a body such as {"id":"a"}, and delete everything. @throws HalodError */

@@ -113,7 +113,7 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
     tag: 'Delete',
     summary: 'Delete a message',
     paragraphs: [
-      'Deletes the message on all nodes, and notifies subscribers. The response does not say whether the message existed.',
+      'Deletes the message on all nodes, and notifies subscribers. The response does not say whether the message existed. Without `as`, the call fails if several senders have a message with this id.',
     ],
   },
   deleteHistory: {

@@ -120,7 +120,7 @@ const CALLS_BY_PATH = {
       position: described(TEXT, 'The `after` for the next newer page'),
       gap: described(FLAG, 'Whether some of the requested messages are gone'),
       'deleted?': described(
-        list(object({ id: { type: ['string', 'null'] }, position: TEXT })),
+        list(object({ id: { type: ['string', 'null'] }, 'user?': TEXT, position: TEXT })),
         'With `after`, the deletions up to `position`',
       ),
       'edited?': described(list(MESSAGE), 'With `after`, the edits up to `position`'),
@@ -163,6 +163,7 @@ const CALLS_BY_PATH = {
   deleteMessage: {
     method: 'DELETE',
     path: '/v1/history/{channel}/{id}',
+    query: ['as'],
     destroys: true,
     answer: DELETED,
   },
@@ -536,7 +537,7 @@ function byQuery(spec: CallSpec, ...more: QueryName[]): CallSpec {
 export const CALLS = {
   ...CALLS_BY_PATH,
   historyByQuery: byQuery(CALLS_BY_PATH.history, 'match', 'wait'),
-  deleteByQuery: byQuery(CALLS_BY_PATH.deleteHistory, 'id'),
+  deleteByQuery: byQuery(CALLS_BY_PATH.deleteHistory, 'id', 'as'),
   stateByQuery: { ...byQuery(CALLS_BY_PATH.state, 'match'), answer: { anyOf: [CALLS_BY_PATH.state.answer, STATES] } },
   presenceByQuery: byQuery(CALLS_BY_PATH.presence),
   locateByQuery: byQuery(CALLS_BY_PATH.locate),

@@ -158,13 +158,13 @@ export async function state(call: Call, context: ChannelCallContext): Promise<vo
 
 /** Deletes the message whose id follows the channel, or the whole history. */
 export async function remove(call: Call, context: ChannelCallContext): Promise<void> {
-  const { channel, id } = deletionFrom(call.rest, call.target.query);
+  const { channel, id, as } = deletionFrom(call.rest, call.target.query);
   await refuseBody(call.request, 'name the message in the URL');
   const { socket } = call.request;
-  const deletion = deleteMessages(context, channel, id, socket);
+  const deletion = deleteMessages(context, channel, id, { as, connection: socket });
   const { copies } = await (id === null
     ? context.adminLog.track('delete-history', { channel }, socket, deletion)
-    : context.adminLog.track('delete-message', { channel, id }, socket, deletion));
+    : context.adminLog.track('delete-message', { channel, id, ...(as && { user: as }) }, socket, deletion));
   chargeAndSend(call, () => JSON.stringify({ channel, id, copies }));
 }
 

@@ -13,6 +13,7 @@ export const ANYTHING: Schema = {};
 export const QUERY = {
   channel: { type: 'array', items: TEXT, description: 'A channel to read; repeat the parameter for up to 16 channels' },
   id: described(TEXT, 'The id of a message'),
+  as: described(TEXT, "Deletes the message only if it is this user's"),
   after: described(TEXT, '`now`, `start`, or a position after which to resume'),
   last: described(COUNT, 'Starts with this many of the newest messages'),
   before: described(TEXT, 'Returns the newest messages before this position'),
@@ -73,7 +74,10 @@ export const MESSAGE = object({
   'seq?': described(COUNT, 'The number of the message in that session'),
   'keep?': described(FLAG, '`false` if the message is not stored'),
   'end?': described(END, 'Marks the last message of the channel'),
-  'delete?': described(FLAG, 'Marks a deletion: `data` is the deleted id, or `null` for all earlier messages'),
+  'delete?': described(
+    FLAG,
+    "Marks a deletion: `data` is the deleted id, or `null` for all earlier messages. With `user`, only that user's message is deleted",
+  ),
   'erased?': described(FLAG, 'The message was deleted before this reader got to it'),
   ...KEY_OR_EDIT,
   'repeats?': described(TEXT, 'The id of the original message, if halod has republished a value'),

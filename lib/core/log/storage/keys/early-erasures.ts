@@ -4,6 +4,7 @@
  * fail first, and then the owner has to tell them in another way (owner/key-upkeep.ts).
  */
 
+import { type DeletionTarget, idOfTarget, isTarget } from '../../../../wire/entry/deletion.js';
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 
 export interface EarlyErasure extends Pick<EntryReader, 'channel' | 'deletedAs' | 'dataStamp' | 'version' | 'user'> {
@@ -38,8 +39,10 @@ export class EarlyErasures {
   }
 
   /** Drops the erasures that this deletion explains, and returns whether there were any. */
-  onDeletion(channel: string, id: string, stamp: number): boolean {
-    const explained = [...(this.#byId.get(nameOf(channel, id)) ?? [])].filter(({ dataStamp }) => dataStamp < stamp);
+  onDeletion(channel: string, target: DeletionTarget, stamp: number): boolean {
+    const explained = [...(this.#byId.get(nameOf(channel, idOfTarget(target))) ?? [])].filter(
+      ({ dataStamp, deletedAs, user }) => dataStamp < stamp && isTarget(target, deletedAs, user),
+    );
     for (const erasure of explained) this.delete(erasure);
     return explained.length > 0;
   }

@@ -4,7 +4,8 @@
  */
 
 import { GROUP_PREFIX } from '../../../../wire/client/groups.js';
-import { type Entry, idToDelete } from '../../../../wire/entry/entry.js';
+import { type DeletionTarget, idOfTarget, isTarget, targetOf, targetsOf } from '../../../../wire/entry/deletion.js';
+import type { Entry } from '../../../../wire/entry/entry.js';
 import { keptCopyOf, laterVersion, stampOf, versionOf, viewOf } from '../../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../../wire/ids.js';
@@ -230,7 +231,7 @@ export class KeyStore {
   addKeptEntry(entry: EntryReader, isDeleted: boolean, now: number): boolean {
     const key = keptNameOf(entry)!;
     if (entry.isDeletion) {
-      this.onDeletion(entry.channel, idToDelete(entry)!, entry.stamp);
+      this.onDeletion(entry.channel, targetOf(entry)!, entry.stamp);
       this.#keep(key, entry);
       return false;
     }
@@ -259,17 +260,20 @@ export class KeyStore {
 
   /** A deletion that retention has removed applies to the entry. */
   isDeleted(entry: EntryReader): boolean {
-    return entry.dataStamp < (this.of(entry.channel)?.newestOf(nameOfDeletion(entry.deletedAs))?.stamp ?? 0);
+    const keys = this.of(entry.channel);
+    if (keys === undefined) return false;
+    const { deletedAs, user, dataStamp } = entry;
+    return targetsOf(deletedAs, user).some((target) => dataStamp < (keys.newestOf(nameOfDeletion(target))?.stamp ?? 0));
   }
 
-  /** Erases the kept entries with this id from before this stamp. */
-  onDeletion(channel: string, id: string, stamp: number): void {
-    for (const kept of this.of(channel)?.keptWithId(id) ?? []) {
+  /** Erases the kept entries of the target from before this stamp. */
+  onDeletion(channel: string, target: DeletionTarget, stamp: number): void {
+    for (const kept of this.of(channel)?.keptWithId(idOfTarget(target)) ?? []) {
       const entry = this.read(kept);
-      if (this.#isCurrent(kept) && !entry.isDeletion && entry.dataStamp < stamp)
-        this.#keep(kept.key, entry, /* isErased */ true);
+      const applies = !entry.isDeletion && entry.dataStamp < stamp && isTarget(target, kept.id, entry.user);
+      if (applies && this.#isCurrent(kept)) this.#keep(kept.key, entry, /* isErased */ true);
     }
-    this.#dropDisputedValues(channel, stamp, id);
+    this.#dropDisputedValues(channel, stamp, target);
   }
 
   /** Drops the keys from before this stamp, in a time that does not depend on their number. They need no tombstones. */
@@ -290,11 +294,11 @@ export class KeyStore {
     }
   }
 
-  /** A dispute must not publish a deleted value again. Without `id`, all values before `stamp` are deleted. */
-  #dropDisputedValues(channel: string, stamp: number, id?: string): void {
+  /** A dispute must not publish a deleted value again. Without `target`, all values before `stamp` are deleted. */
+  #dropDisputedValues(channel: string, stamp: number, target?: DeletionTarget): void {
     for (const [subject, { value }] of this.disputes) {
       if (value?.channel !== channel || stampOf(value) >= stamp) continue;
-      if (id === undefined || id === value.id) this.disputes.delete(subject);
+      if (target === undefined || isTarget(target, value.id, value.user)) this.disputes.delete(subject);
     }
   }
 

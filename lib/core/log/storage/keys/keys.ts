@@ -3,7 +3,7 @@
  * nodes agree in whatever order entries reach them. Data `null` removes the key. docs/design/keys.md has the whole design.
  */
 
-import { idToDelete } from '../../../../wire/entry/entry.js';
+import { type DeletionTarget, targetOf } from '../../../../wire/entry/deletion.js';
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../../wire/ids.js';
 import { assert } from '../../../runtime/errors.js';
@@ -57,18 +57,18 @@ const NONE_BOUND: ReadonlySet<Newest> = new Set();
  * key, because the message may be a value that only other nodes have. Undefined for all other entries.
  */
 export function keptNameOf(entry: EntryReader): string | undefined {
-  const id = entry.isDeletion ? idToDelete(entry) : undefined;
-  return typeof id === 'string' ? nameOfDeletion(id) : entry.tagged?.key;
+  const target = entry.isDeletion ? targetOf(entry) : undefined;
+  return typeof target === 'string' ? nameOfDeletion(target) : entry.tagged?.key;
 }
 
-export function nameOfDeletion(id: string): string {
+export function nameOfDeletion(target: DeletionTarget): string {
   // no key has a line break
-  return `\n${id}`;
+  return `\n${target}`;
 }
 
 /** The name under which a value is kept while a kept settlement wrongly overrides it (settlements.ts). */
 export function nameOfOverridden(key: string): string {
-  // no id has a line break either
+  // no target begins with a line break
   return `\n\n${key}`;
 }
 

@@ -81,7 +81,7 @@ async function history(params: Params, { context }: Caller): Promise<string> {
 async function removeHistory(params: Params, { context, socket }: Caller): Promise<string> {
   const channel = params.channel();
   if (!keepsHistory(context, channel)) throw new HalodError('not-acceptable', 'this channel keeps no history');
-  const deleted = deleteMessages(context, channel, /* all ids */ null, socket);
+  const deleted = deleteMessages(context, channel, /* all ids */ null, { connection: socket });
   await context.adminLog.track('delete-history', { channel }, socket, deleted);
   return '{}';
 }
