@@ -1,7 +1,6 @@
 /** On an owner: tells which entries of a group's queue are jobs, and when each may be handed out. */
 
 import { DEAD_LETTER_PREFIX } from '../../../wire/client/groups.js';
-import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { JobRecord } from '../../../wire/peer/progress.js';
@@ -88,7 +87,8 @@ export function dueTimeOf(queue: WorkQueue, stamp: number, record: JobRecord, se
   const { version, failedAt, tries } = record;
   if (version > 0) return failedAt === 0 ? 0 : failedAt + waitMsAfter(tries, settings);
   const { delayMs = 0 } = settings;
-  const delayedUntil = delayMs === 0 || isRetryChannel(queue.channel.name) ? 0 : stamp / STAMPS_PER_MS + delayMs;
+  const delayedUntil =
+    delayMs === 0 || isRetryChannel(queue.channel.name) ? 0 : queue.work.delayStartOf(stamp) + delayMs;
   return queue.work.backlog.start.inheritedJob(queue.channel, stamp)?.dueAt ?? delayedUntil;
 }
 

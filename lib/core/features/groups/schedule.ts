@@ -6,6 +6,7 @@
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { Slot } from '../../../wire/ids.js';
+import { CLOCKS_DIFFER_MS } from '../../log/storage/stamp-clock.js';
 import type { GroupBacklog } from '../../log/storage/work/backlog.js';
 import { laneOf } from '../../log/storage/work/group-channels.js';
 import { type SlotWork, slotsOf, type WorkQueue } from '../../log/storage/work/slot-work.js';
@@ -22,8 +23,6 @@ import { type GroupSettings, isLastTry, settingsOf } from './settings.js';
 
 /** One write passes at most this many entries that are no jobs. */
 const PASSED_PER_WRITE = 1_000;
-/** A job that seems to have failed further in the future shows that the clock was set back. */
-const CLOCKS_DIFFER_MS = 1_000;
 
 /** Only `Schedule` sets its fields. It never fires. */
 export class Turn extends Timer {
@@ -157,6 +156,8 @@ export class Schedule {
 
   #setTurn(work: SlotWork, change: SlotChange): void {
     const { now } = this.#parts.slices;
+    const { delayMs } = this.#settings;
+    if (delayMs) work.checkStamps(this.#parts.clock.at(now), delayMs);
     const busyLanes = this.#leases.adopt(work);
     const due: { readonly queue: WorkQueue; readonly at: number }[] = [];
     let [next, nextAt]: [WorkQueue | null, number] = [null, NEVER];
@@ -192,6 +193,7 @@ export class Schedule {
     const time = clock.at(slices.now);
     if (isLastTry(record.tries, this.#settings)) this.#deadLetters.move(queue);
     else if (isSuspect(record)) this.#suspects.set(slot, queue);
+    // a failure in the future shows that the clock was set back
     else if (record.failedAt > time + CLOCKS_DIFFER_MS)
       change.update(queue.log, changedRecord(record, Math.floor(time), { failedAt: Math.floor(time) }));
     else {

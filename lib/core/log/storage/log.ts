@@ -19,6 +19,7 @@ export type Writer = NonNullable<Run['writer']>;
 export interface ParentSlot {
   readonly number: Slot;
   readonly isServed: boolean;
+  readonly lastStamp: number;
 }
 
 /** What a log knows of a node that holds a copy of it (peer.ts). */

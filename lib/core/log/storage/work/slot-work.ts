@@ -1,11 +1,14 @@
 /** What a group has left to do in one slot and in its channels. Each node derives it from the entries and the progress that it holds. */
 
+import { STAMPS_PER_MS } from '../../../../wire/entry/entry-bytes.js';
 import type { Slot } from '../../../../wire/ids.js';
 import type { JobRecord, Loss } from '../../../../wire/peer/progress.js';
 import type { Channel } from '../channel.js';
 import type { Entries } from '../entries.js';
 import type { ParentSlot, SlotLog } from '../log.js';
+import { CLOCKS_DIFFER_MS } from '../stamp-clock.js';
 import type { GroupBacklog } from './backlog.js';
+import { FutureStamps } from './future-stamps.js';
 
 /** Shared by all slots without such records, so it must not be changed. */
 const NONE = new Map<never, never>();
@@ -29,6 +32,7 @@ export class SlotWork {
   #losses: Map<SlotLog, Loss> = NONE;
   /** The jobs that this node has removed as a copy. The owner may still have them, so they count only after a takeover. */
   #uncounted = 0;
+  #futureStamps: FutureStamps | null = null;
 
   constructor(backlog: GroupBacklog, slot: ParentSlot) {
     this.backlog = backlog;
@@ -49,6 +53,18 @@ export class SlotWork {
 
   removeQueue(queue: WorkQueue): void {
     this.#queues.splice(this.#queues.indexOf(queue), 1);
+  }
+
+  /** The owner of a group with a delay calls it after each change of the slot's jobs or of the cluster's clock. */
+  checkStamps(time: number, delayMs: number): void {
+    if (this.slot.lastStamp / STAMPS_PER_MS <= time + CLOCKS_DIFFER_MS) return;
+    this.#futureStamps ??= new FutureStamps();
+    this.#futureStamps.note(this.slot.lastStamp, time, delayMs);
+  }
+
+  /** The cluster's time from which the delay of the job with this stamp counts. */
+  delayStartOf(stamp: number): number {
+    return Math.min(stamp / STAMPS_PER_MS, this.#futureStamps?.seenBy(stamp) ?? Number.POSITIVE_INFINITY);
   }
 
   get jobs(): ReadonlyMap<SlotLog, ReadonlyMap<number, JobRecord>> {
