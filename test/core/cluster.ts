@@ -107,6 +107,8 @@ export class TestCluster {
   hasDisks = false;
   /** How far the wall clock of all nodes is ahead. */
   clockSkewMs = 0;
+  /** How far the wall clock of a single node is ahead of that, by its index. */
+  readonly nodeSkewMs: number[] = [];
   /** By the node's index. */
   readonly #disks: {
     options: Parameters<TestCluster['start']>[0];
@@ -439,7 +441,7 @@ export class TestCluster {
       sign: (bytes) => fakeSignature(keyOfNumber(index), bytes),
       verify: verifyFakeSignature,
       nodeIdOf: idOfKey,
-      wallNow: () => this.wallNow,
+      wallNow: () => this.wallNow + (this.nodeSkewMs[index] ?? 0),
       idleMs: () => this.idleMs,
       isAppBusy: () => self().isAppBusy === true,
       onStateChange: (state) => void this.nodes[index]?.states.push(state),

@@ -2,6 +2,7 @@
  * The wall clock of the cluster. It orders messages and decides how old they are. A machine's wall clock may be hours off, or be
  * set while the node runs. So the cluster clock follows it only while the two differ by less than a second. Nodes also compare
  * their cluster clocks, and one that is a second or more away from the median is set to it. Slow round trips do not count.
+ * See "The cluster's clock" in docs/design/node.md.
  */
 import type { NodeId } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/peer/routing.js';
@@ -20,6 +21,8 @@ interface PeerClock {
   receivedAt: number;
   /** How far the peer's cluster time is ahead of this node's; undefined until it has answered quickly enough. */
   aheadMs: number | undefined;
+  /** What the peer said when `aheadMs` was measured; undefined if it runs 1.0.0. */
+  isConfirmed: boolean | undefined;
 }
 
 /**
@@ -84,9 +87,12 @@ export class ClusterClock {
   messageFor(peer: NodeId, now: number): TimeMessage {
     const clock = this.#peers.get(peer);
     const beganAt = Math.min(this.#beganAt, Math.floor(this.at(now)));
+    const isConfirmed = this.#isConfirmed(now);
     // as in NTP, the echo lets the peer compute the round trip: its own send time, and how long this node took to answer
     const echo =
-      clock === undefined ? null : { sentAt: clock.sentAt, heldMs: Math.round(now - clock.receivedAt), beganAt };
+      clock === undefined
+        ? null
+        : { sentAt: clock.sentAt, heldMs: Math.round(now - clock.receivedAt), beganAt, isConfirmed };
     return { type: 'time', sentAt: Math.round(now), time: Math.round(this.at(now)), echo };
   }
 
@@ -97,10 +103,12 @@ export class ClusterClock {
     // −1, because nodes round the times that they send
     const isQuick = roundTripMs >= -1 && roundTripMs <= ROUND_TRIP_MAX_MS;
     const aheadMs = isQuick ? estimateAheadMs(time - this.at(now), roundTripMs, previous?.aheadMs) : previous?.aheadMs;
-    this.#peers.set(peer, { sentAt, receivedAt: now, aheadMs });
+    const isConfirmed = (isQuick ? echo : previous)?.isConfirmed;
+    this.#peers.set(peer, { sentAt, receivedAt: now, aheadMs, isConfirmed });
     if (echo !== null) this.lowerBeganAt(echo.beganAt);
-    this.#wasCompared ||= isQuick;
+    // in this order, because the first comparison must not confirm the clock that it is about to correct
     if (isQuick) this.#adjustToMedian(now);
+    this.#wasCompared ||= isQuick;
     return echo === null || previous === undefined;
   }
 
@@ -108,12 +116,22 @@ export class ClusterClock {
     this.#peers.delete(peer);
   }
 
+  /** The clock has been compared with a peer's, and this machine's wall clock agrees with the result. */
+  #isConfirmed(now: number): boolean {
+    return this.#wasCompared && Math.abs(this.#wallNow() - this.at(now)) < WRONG_BY_MS;
+  }
+
   #adjustToMedian(now: number): void {
     const compared = [...this.#peers.values()].filter(({ aheadMs }) => aheadMs !== undefined);
-    // 0: this node's own clock is not ahead of itself
-    const sorted = [0, ...compared.map(({ aheadMs }) => aheadMs!)].sort((a, b) => a - b);
-    // of two middle values take the lower one, because a clock that is behind deletes no message too early
-    const median = sorted[(sorted.length - 1) >> 1]!;
+    const own = { aheadMs: 0, isConfirmed: this.#isConfirmed(now) };
+    const sorted = [own, ...compared].sort((a, b) => a.aheadMs! - b.aheadMs!);
+    const half = sorted.length >> 1;
+    // Of two middle values take the lower one, because a clock that is behind deletes no message too early. But clocks that
+    // nothing confirms, such as that of a node which has just started, must not set a confirmed one back.
+    const prefersLater =
+      sorted.slice(0, half).every(({ isConfirmed }) => isConfirmed === false) &&
+      sorted.slice(half).some(({ isConfirmed }) => isConfirmed);
+    const median = sorted[prefersLater ? half : (sorted.length - 1) >> 1]!.aheadMs!;
     if (Math.abs(median) < WRONG_BY_MS) return;
     this.#offsetMs = this.at(now) - now + median;
     for (const peer of compared) peer.aheadMs! -= median;

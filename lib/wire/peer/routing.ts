@@ -57,15 +57,18 @@ const report: Field<LoadReport> = { isRest: true, read: (rest) => unpackReport(l
 
 /**
  * The last `sentAt` that the sender got from the receiver, and how long ago (`heldMs`), for the round-trip time. `beganAt` is the time at
- * which the cluster began with an empty history, as far as the sender knows.
+ * which the cluster began with an empty history, as far as the sender knows. For `isConfirmed`, see core/cluster/clock.ts. Nodes
+ * of 1.0.0 neither send nor read it.
  */
-const echo: Field<{ sentAt: number; heldMs: number; beganAt: number } | null> = {
+const echo: Field<{ sentAt: number; heldMs: number; beganAt: number; isConfirmed?: boolean } | null> = {
   isRest: true,
   read(rest) {
-    const [sentAt, heldMs, beganAt] = list(rest);
-    return sentAt === undefined ? null : { sentAt: uint(sentAt), heldMs: uint(heldMs), beganAt: uint(beganAt) };
+    const [sentAt, heldMs, beganAt, isConfirmed] = list(rest);
+    if (sentAt === undefined) return null;
+    const times = { sentAt: uint(sentAt), heldMs: uint(heldMs), beganAt: uint(beganAt) };
+    return isConfirmed === undefined ? times : { ...times, isConfirmed: bool(isConfirmed) };
   },
-  write: (echo) => (echo === null ? [] : [echo.sentAt, echo.heldMs, echo.beganAt]),
+  write: (echo) => (echo === null ? [] : [echo.sentAt, echo.heldMs, echo.beganAt, echo.isConfirmed]),
 };
 
 const MESSAGES = {

@@ -18,6 +18,13 @@ class Clocks {
     this.ofNode = wallAheadMs.map((_, i) => new ClusterClock(() => EPOCH + this.now + this.wallAheadMs[i]!));
   }
 
+  /** Replaces the node by a new process, on a machine whose wall clock is this far ahead. */
+  restart(node: number, wallAheadMs: number): void {
+    this.wallAheadMs[node] = wallAheadMs;
+    this.ofNode[node] = new ClusterClock(() => EPOCH + this.now + this.wallAheadMs[node]!);
+    for (const clock of this.ofNode) clock.forget(`n${node}` as NodeId);
+  }
+
   /** Each node exchanges its time with all others, one message after the other. */
   exchangeTimes(delayMs = 1): void {
     const messages: (() => void)[] = [];
@@ -57,6 +64,58 @@ test('of two nodes, the one that is ahead adopts the time of the other, so that 
   const clocks = new Clocks([2 * HOUR, 0]);
   clocks.exchangeTimes();
   t.deepEqual(clocks.clusterAheadSeconds, [0, 0]);
+});
+
+for (const [which, aheadMs] of [
+  ['slow', -HOUR],
+  ['fast', HOUR],
+] as const)
+  test(`a node that restarts with a ${which} clock adopts the time of the one that kept running`, (t) => {
+    for (const node of [0, 1]) {
+      const clocks = new Clocks([0, 0]);
+      clocks.exchangeTimes();
+      clocks.restart(node, aheadMs);
+      for (let round = 0; round < 3; round++) {
+        clocks.exchangeTimes();
+        t.deepEqual(clocks.clusterAheadSeconds, [0, 0]);
+      }
+    }
+  });
+
+test('a fast clock does not prevail by having started first', (t) => {
+  const clocks = new Clocks([HOUR, 0]);
+  t.deepEqual(clocks.clusterAheadSeconds, [3_600, 0]);
+  clocks.now += HOUR;
+  clocks.restart(1, 0);
+  clocks.exchangeTimes();
+  t.deepEqual(clocks.clusterAheadSeconds, [0, 0]);
+});
+
+test('two nodes that are ahead return to their corrected wall clocks when one restarts', (t) => {
+  const clocks = new Clocks([HOUR, HOUR]);
+  clocks.exchangeTimes();
+  clocks.wallAheadMs.fill(0);
+  clocks.restart(0, 0);
+  clocks.exchangeTimes();
+  t.deepEqual(clocks.clusterAheadSeconds, [0, 0]);
+});
+
+test('wall clocks that jump forward do not move the cluster time, even after a restart of one node', (t) => {
+  const clocks = new Clocks([0, 0]);
+  clocks.exchangeTimes();
+  clocks.wallAheadMs.fill(HOUR);
+  clocks.restart(0, HOUR);
+  clocks.exchangeTimes();
+  t.deepEqual(clocks.clusterAheadSeconds, [0, 0]);
+});
+
+test('a node adopts the slow clock of a peer of 1.0.0, which would never adopt a later time', (t) => {
+  const clocks = new Clocks([0, 0]);
+  clocks.exchangeTimes();
+  const { now } = clocks;
+  const echo = { sentAt: now, heldMs: 0, beganAt: 0 };
+  clocks.ofNode[0]!.onMessage('n1' as NodeId, { type: 'time', sentAt: now, time: EPOCH + now - HOUR, echo }, now);
+  t.is(clocks.clusterAheadSeconds[0], -3_600);
 });
 
 test('the cluster time does not jump when the wall clock is set while the node runs', (t) => {

@@ -85,6 +85,10 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
     '9b3e07cd01f4cd04e2000103040809a161',
   ],
   [{ type: 'time', sentAt: 7, time: 9, echo: { sentAt: 5, heldMs: 3, beganAt: 5 } }, '963f0709050305'],
+  [
+    { type: 'time', sentAt: 7, time: 9, echo: { sentAt: 5, heldMs: 3, beganAt: 5, isConfirmed: false } },
+    '973f0709050305c2',
+  ],
 ];
 
 for (const [i, [message, bytes]] of GOLDEN.entries()) {
