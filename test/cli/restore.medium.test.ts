@@ -5,16 +5,18 @@ import { chown, mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { runRestore } from '../../lib/cli/backup/restore.js';
-import { optionsToKeep } from '../../lib/cli/backup/restore-options.js';
 import { addOneCommand, addOneHints } from '../../lib/cli/start/start-command.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import { DAY, MiB } from '../../lib/config/kinds.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { storageOptionsOf } from '../../lib/config/storage-options.js';
+import { Core } from '../../lib/core/core.js';
 import { BackupContent } from '../../lib/node/disk/backup-content.js';
 import { frameOf } from '../../lib/node/disk/records.js';
+import { optionsToKeep } from '../../lib/node/disk/restore-options.js';
 import { lostNodes } from '../../lib/node/entrances/routes/backup.js';
-import type { Node } from '../../lib/node/node.js';
+import { coreOptions } from '../../lib/node/lifecycle/core-options.js';
+import { Node } from '../../lib/node/node.js';
 import { testsThatNeed } from '../needs.js';
 import { post, startNode } from '../node/running.js';
 import { makeDirectory, recordsAt } from './backups.js';
@@ -72,6 +74,31 @@ test('the backup of one node adds its revocations to those of the directory, and
     wanted,
   );
   t.is(restored.restored?.damaged, 0);
+});
+
+test('a node refuses ages that would drop restored messages, and the ages that it names keep them', async (t) => {
+  const usual = { slots: 16, channels: { 'doc:*': { historyAge: '2h' }, 'log:*': { historyAge: '1d' } } };
+  const wallNow = (): number => Date.now() - 4.5 * HOUR;
+  const saved = new Node(
+    completeOptions({ ...usual, port: 0 }),
+    (options, identity, url, ports) => new Core(coreOptions(options, identity, url), { ...ports, wallNow }),
+  );
+  t.teardown(() => saved.close({ drain: false }));
+  await saved.start();
+  for (const channel of ['room', 'doc:1', 'log:1']) await saved.publish(channel, 1);
+  const folder = await makeDirectory(t);
+  const [file, data] = [join(folder, 'backup'), join(folder, 'data')];
+  await writeFile(file, (await recordsAt(saved)).map(frameOf));
+  t.like(await run(['restore', file, '--data', data]), { code: 0 });
+
+  await t.throwsAsync(startNode(t, { ...usual, data }), {
+    code: 'bad-option',
+    message: /set --history-age to 6h, and historyAge to 6h in the channel rule "doc:\*"\. /,
+  });
+  await t.throwsAsync(startNode(t, { ...usual, data, historyAge: '6h' }), { message: /set historyAge to 6h in/ });
+  const channels = { ...usual.channels, 'doc:*': { historyAge: '6h' } };
+  const restored = await startNode(t, { ...usual, data, historyAge: '6h', channels });
+  for (const channel of ['room', 'doc:1', 'log:1']) t.is((await restored.history(channel)).messages.length, 1);
 });
 
 const testAsRoot = testsThatNeed(process.getuid?.() === 0, 'run as root');

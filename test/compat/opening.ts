@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { DAY } from '../../lib/config/kinds.js';
 import { decodeSavedMembership } from '../../lib/core/cluster/membership/memory.js';
 import { hasEndMark } from '../../lib/node/disk/backup-file.js';
 import { journalFilesIn } from '../../lib/node/disk/directory.js';
@@ -75,7 +76,8 @@ async function checkAndRemoveMembers(t: ExecutionContext, data: string, others: 
 async function assertRestores(t: ExecutionContext, stored: Unpacked, backup: string, set: string): Promise<void> {
   const data = `${backup}.restored`;
   t.like(await run(['restore', backup, '--data', data]), { code: 0, stderr: '' });
-  const node = await openStored(t, stored, { data });
+  // only the core's clock is set back, and by the real one the backup is too old for the stored options
+  const node = await openStored(t, stored, { data, historyAgeMs: 365 * DAY });
   t.is(node.restored!.damaged, 0);
   await assertHolds(t, node, stored.sets[set]!);
   if (hasEndMark(readHeader(backup)!)) assertRevoked(t, node, stored.sets[set]!);

@@ -20,12 +20,12 @@ import {
 import type { Header } from '../../node/disk/header.js';
 import { DirectoryInUseError, lockDirectory } from '../../node/disk/lock.js';
 import { type Damage, frameOf, readHeader, recordsOf } from '../../node/disk/records.js';
+import { optionsToKeep } from '../../node/disk/restore-options.js';
 import { CommandError, UsageError } from '../failure.js';
 import { escaped, printJson, printLine } from '../output.js';
 import { flagsOf, quoted } from '../start/start-command.js';
 import { undoOnFailure } from '../undo.js';
 import { shortcomingsOf } from './backup.js';
-import { optionsToKeep } from './restore-options.js';
 
 interface Backup {
   readonly file: string;

@@ -6,11 +6,14 @@ import type { Core } from '../../core/core.js';
 import type { NodePorts } from '../../core/host/ports.js';
 import type { Restored } from '../../core/log/ports.js';
 import type { Stats } from '../process/stats.js';
+import type { BackupContent } from './backup-content.js';
+import { hasEndMark } from './backup-file.js';
 import { describePostponedMemory, describeRaisedMemory } from './drop-reports.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
 import type { StoredFile } from './journal-reader.js';
 import { MembersFile } from './members-file.js';
 import { checkInheritedLimits } from './policy.js';
+import { readHeader } from './records.js';
 import { RetentionFile } from './retention-file.js';
 
 /** Stored history gets this much room, so that even jobs alone are within a group's share of three quarters. */
@@ -42,6 +45,7 @@ export class Disk {
       const members = await MembersFile.open(options.data, warn);
       const retention = await RetentionFile.open(options, warn);
       checkInheritedLimits(options, retention.saved?.applied[0]?.rules ?? []);
+      await checkBackups(journal?.files ?? [], options);
       const fitted = options.historyMemory;
       const given = hasDefaultMemory && journal ? await memoryToKeep(fitted, journal, retention) : fitted;
       if (given > fitted) events.onWarning(describeRaisedMemory(fitted, given), true);
@@ -91,15 +95,26 @@ async function memoryToKeep(
   if (fitted >= DEFAULTS.historyMemory) return fitted;
   // `lastHeld` does not cover imported files, such as a restored backup
   const uncounted = files.filter(({ kind }) => lastHeld === null || kind === 'import');
-  const bytes = (lastHeld?.bytes ?? 0) + (uncounted.length === 0 ? 0 : await memoryOf(uncounted));
+  const bytes = (lastHeld?.bytes ?? 0) + (uncounted.length === 0 ? 0 : (await contentOf(uncounted)).memoryBytes);
   if (bytes <= fitted) return fitted;
   const before = uncounted.length === 0 && saved !== null ? saved.historyMemory : Number.POSITIVE_INFINITY;
   return Math.max(fitted, Math.min(DEFAULTS.historyMemory, before, Math.ceil((bytes * STORED_MARGIN) / MiB) * MiB));
 }
 
-async function memoryOf(files: readonly StoredFile[]): Promise<number> {
+/** The imports of formats without an end mark may be old journals, which also have messages that were removed long ago. */
+async function checkBackups(files: readonly StoredFile[], options: NodeOptions): Promise<void> {
+  const backups = files.filter(({ kind, path }) => {
+    const header = kind === 'import' ? readHeader(path) : null;
+    return header !== null && hasEndMark(header);
+  });
+  if (backups.length === 0) return;
+  const { checkRestoredAge } = await import('./restore-options.js');
+  checkRestoredAge(await contentOf(backups), options, Date.now());
+}
+
+async function contentOf(files: readonly StoredFile[]): Promise<BackupContent> {
   const { BackupContent } = await import('./backup-content.js');
   const content = new BackupContent();
   content.addFiles(files);
-  return content.memoryBytes;
+  return content;
 }

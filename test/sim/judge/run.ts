@@ -1,11 +1,11 @@
 /** Runs one scenario with whole nodes and real clients, records what users see, and has the model judge it. */
 
-import { MEMORY_MARGIN } from '../../../lib/cli/backup/restore-options.js';
 import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../lib/core/core.js';
 import { historyLimitsOf, keyLimitsOf } from '../../../lib/core/log/options.js';
 import { NEWCOMER_MS } from '../../../lib/core/newcomer.js';
 import { BackupContent } from '../../../lib/node/disk/backup-content.js';
+import { MEMORY_MARGIN } from '../../../lib/node/disk/restore-options.js';
 import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';

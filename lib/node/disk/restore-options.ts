@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type ParsedChannelOptions, readChannelPatterns } from '../../config/channel-rules.js';
 import { DAY, MiB, SECOND } from '../../config/kinds.js';
+import { OptionError } from '../../config/option-error.js';
 import { DEFAULTS, OPTIONS } from '../../config/options.js';
 import {
   RETENTION_KEYS,
@@ -10,12 +11,12 @@ import {
   storageOptionsOf,
   writeChannelPatterns,
 } from '../../config/storage-options.js';
-import { formatBytes } from '../../config/values.js';
+import { formatBytes, formatDuration } from '../../config/values.js';
 import { builtInLimitsOf, replacesBuiltInLimits, streamLimitsOf } from '../../core/log/storage/built-in-limits.js';
-import type { BackupContent } from '../../node/disk/backup-content.js';
 import { settingOf } from '../../wire/channel-settings.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
+import type { BackupContent } from './backup-content.js';
 
 const HOUR = 3_600 * SECOND;
 /** The time allowed for starting the node. A message that expires within it counts as expired. */
@@ -57,7 +58,7 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
         "use your cluster's options instead if they keep more",
     isKnown &&
       raised.has('historyAge') &&
-      "some messages are past or near their cluster's history age, and a node with that age drops them; " +
+      "some messages are past or near their cluster's history age, and a node does not start once they are past it; " +
         'the command below keeps them for at least another hour. Restart the other nodes with the same age',
     isKnown &&
       (raised.has('history') || raised.has('historyBytes')) &&
@@ -69,6 +70,28 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
       'some messages exceed the highest limits that a node accepts, and will be dropped',
   ];
   return { options: { ...options, historyMemory }, reasons: reasons.filter((reason) => reason !== false) };
+}
+
+/**
+ * Refuses ages that would drop restored messages, which even the cluster's usual options do once a backup is old enough.
+ * The limits on size are not checked, because a channel that was written during the backup can seem to exceed them.
+ * @throws OptionError
+ */
+export function checkRestoredAge(content: BackupContent, given: StorageOptions, now: number): void {
+  const base = storageOptionsOf(given);
+  // this node is starting already, so it needs no time for that
+  const { options } = raiseRetention(base, content, { isKnown: true, hasOtherHistory: false }, now - START_MS);
+  const givenRules = readChannelPatterns(base.channels);
+  const changes = readChannelPatterns(options.channels)
+    .filter(({ historyAge }, i) => historyAge !== givenRules[i]!.historyAge)
+    .map(({ pattern, historyAge }) => `historyAge to ${formatDuration(historyAge!)} in the channel rule "${pattern}"`);
+  const isDefaultRaised = options.historyAgeMs !== base.historyAgeMs;
+  if (isDefaultRaised) changes.unshift(`--history-age to ${formatDuration(options.historyAgeMs)}`);
+  if (changes.length === 0) return;
+  throw new OptionError(
+    isDefaultRaised ? '--history-age' : 'channels',
+    `the restored backup has messages that are past their history age, and this node would drop them; on all nodes, set ${changes.join(', and ')}. You can lower the age again once the nodes are ready`,
+  );
 }
 
 /**
