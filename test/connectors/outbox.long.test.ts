@@ -108,12 +108,12 @@ testWithServers('the position is saved through PgBouncer, and again if its table
   const reader = await Embedded.start(t, source);
   await write('"My shop".pooled', 1);
   const isSaved = () =>
-    sql(`select from "My shop".halod_positions where position->>'last' = '1'`).then(
+    sql(`select from "halod_My shop".positions where position->>'last' = '1'`).then(
       (rows) => rows.length === 1,
       () => false,
     );
   await eventually('the position', PATIENCE_MS, isSaved);
-  await sql('drop table "My shop".halod_positions');
+  await sql('drop table "halod_My shop".positions');
   await eventually('the position', PATIENCE_MS, isSaved);
   await reader.node.close();
   await write('"My shop".pooled', 2);
@@ -129,12 +129,12 @@ testWithServers('a source with a read-only role waits, and logs the SQL for each
   const reader = await Embedded.start(t, source);
   await statusWhen(reader.node, ({ state }) => state === 'waiting');
   t.deepEqual((await reader.node.history('to:0')).messages, []);
-  await followAdvice(reader, /may not save the position, so the source waits.*; run: CREATE TABLE/);
+  await followAdvice(reader, /may not save the position, so the source waits.*; run: CREATE SCHEMA/);
   t.deepEqual(await reader.upTo(1), [1]);
   await followAdvice(reader, /run: GRANT DELETE/);
   await untilIds('strict.outbox', []);
-  await sql('revoke update on strict.halod_positions from strict');
-  await followAdvice(reader, /run: GRANT SELECT, INSERT, UPDATE/);
+  await sql('revoke update on halod_strict.positions from strict');
+  await followAdvice(reader, /run: .*GRANT SELECT, INSERT, UPDATE/);
   await statusWhen(reader.node, ({ error }) => error === null);
   t.is(reader.warnings.length, 3);
 });
@@ -144,7 +144,8 @@ for (const [schema, obstacle, hide] of [
   [
     'hidden',
     'row-level security',
-    'grant all on hidden.halod_positions to hidden; alter table hidden.halod_positions enable row level security',
+    `grant usage on schema halod_hidden to hidden; grant all on halod_hidden.positions to hidden;
+    alter table halod_hidden.positions enable row level security`,
   ],
 ] as const) {
   testWithServers(`a source waits for a position that ${obstacle} hides, and then continues there`, async (t) => {
@@ -159,35 +160,38 @@ for (const [schema, obstacle, hide] of [
   });
 }
 
-for (const creator of ['source', 'operator']) {
-  testWithServers(
-    `default grants do not open the position of a secured outbox, if the ${creator} creates it`,
-    async (t) => {
-      const schema = `by_${creator}`;
-      const { source, asRole } = await createInSchema(schema);
-      await sql(`create role ${schema}_visitor;
-      alter default privileges in schema ${schema} grant all on tables to ${schema}_visitor;
-      alter table ${schema}.outbox enable row level security;
-      create policy reads on ${schema}.outbox to ${schema} using (true)`);
-      await write(`${schema}.outbox`, 1);
-      const reader = await Embedded.start(t, creator === 'source' ? source : asRole);
-      if (creator === 'operator') await followAdvice(reader, /run: CREATE TABLE/);
-      await reader.upTo(1);
-      await reader.node.close();
-      await sql(`set local role ${schema}_visitor; delete from ${schema}.halod_positions`);
-      await write(`${schema}.outbox`, 2);
-      t.deepEqual(await readUpTo(t, 2, source), [2]);
-    },
-  );
-}
-
-testWithServers('a backup role can dump the position of an outbox without row-level security', async (t) => {
-  const { source, asRole } = await createInSchema('dumped');
-  await write('dumped.outbox', 1);
+testWithServers('a tool that manages the schema of the outbox finds no table to drop', async (t) => {
+  const { source } = await createInSchema('managed');
+  await write('managed.outbox', 1);
   await readUpTo(t, 1, source);
-  await sql('grant pg_read_all_data to dumped');
-  const dump = execFileSync(postgresProgram('pg_dump'), ['--schema=dumped', (asRole as { url: string }).url]);
-  t.regex(String(dump), /COPY dumped.halod_positions/);
+  t.deepEqual(await sql(`select tablename from pg_tables where schemaname = 'managed'`), [{ tablename: 'outbox' }]);
+});
+
+testWithServers('a position that outlives the schema of its outbox skips no row of the new one', async (t) => {
+  const { source } = await createInSchema('reset');
+  await write('reset.outbox', 1, 2);
+  await readUpTo(t, 2, source);
+  await sql('drop schema reset cascade; create schema reset');
+  await create('reset.outbox');
+  await write('reset.outbox', 3, 4, 5);
+  t.deepEqual(await readUpTo(t, 5, source), [3, 4, 5]);
+});
+
+testWithServers('default grants on tables do not open the position to other roles', async (t) => {
+  const { source } = await createInSchema('visitor');
+  await sql('alter default privileges grant all on tables to visitor');
+  await write('visitor.outbox', 1);
+  await readUpTo(t, 1, source);
+  await t.throwsAsync(sql('set local role visitor; delete from halod_visitor.positions'), { code: '42501' });
+});
+
+testWithServers('a role that may not create schemas saves its position in one that it was given', async (t) => {
+  const { asRole } = await createInSchema('given');
+  await sql('create schema halod_given authorization given');
+  await write('given.outbox', 1);
+  await readUpTo(t, 1, asRole);
+  await write('given.outbox', 2);
+  t.deepEqual(await readUpTo(t, 2, asRole), [2]);
 });
 
 testWithServers('a read-only role is enough with a data directory, or with start: now', async (t) => {
@@ -332,7 +336,7 @@ testWithServers('rows are deleted in batches once they are due, and a rollback a
     create trigger batch after delete on tidy referencing old table as deleted execute function count_batch()`);
   await write('tidy', ...numbers(0, 2_500));
   await readUpTo(t, 2_499, source);
-  await sql(`update halod_positions set read_times = json_build_array(json_build_array(
+  await sql(`update halod_public.positions set read_times = json_build_array(json_build_array(
     (read_times->-1->>0)::bigint - 4e6, read_times->-1->>1)) where source = 'tidy'`);
   const reader = await Embedded.start(t, source);
   await write('tidy', 2_500);
@@ -341,7 +345,7 @@ testWithServers('rows are deleted in batches once they are due, and a rollback a
 
   await sql(`delete from tidy; select nextval('tidy_id_seq')`);
   await write('tidy', 2_501);
-  const isSwept = `select from halod_positions where source = 'tidy' and position->>'swept' = '2503'`;
+  const isSwept = `select from halod_public.positions where source = 'tidy' and position->>'swept' = '2503'`;
   await eventually('the sweep', PATIENCE_MS, async () => (await sql(isSwept)).length === 1);
   t.like(await statusWhen(reader.node, () => true), { losses: 0, error: null });
 });
@@ -395,7 +399,7 @@ testWithServers('deleteAfter waits for a source of the same cluster that has nev
   await reader.error(/waits for the source other, which has saved no position/);
   t.deepEqual(await idsIn('waiting'), [1]);
   await withRole('waiting', source);
-  await sql('grant select, insert, update on halod_positions to waiting');
+  await sql('grant usage on schema halod_public to waiting; grant all on halod_public.positions to waiting');
   await untilIds('waiting', []);
   t.is(received.length, 1);
 });
@@ -403,8 +407,8 @@ testWithServers('deleteAfter waits for a source of the same cluster that has nev
 testWithServers('a policy that keeps due rows is named', async (t) => {
   const source = await withRole('kept', await create('kept', { deleteAfter: '1s' }));
   await readUpTo(t, 0, await create('kept_first').finally(() => write('kept_first', 0)));
-  await sql(`grant all on halod_positions, kept to kept; alter table kept enable row level security;
-    create policy reads on kept for select using (true)`);
+  await sql(`grant usage on schema halod_public to kept; grant all on halod_public.positions, kept to kept;
+    alter table kept enable row level security; create policy reads on kept for select using (true)`);
   await write('kept', 1);
   t.regex(await (await Embedded.start(t, source)).error(/row-level/), /add a policy FOR DELETE/);
 });

@@ -111,8 +111,8 @@ testWithServers(
     await reading.upTo(300);
     await sql('delete from handled where id > 7');
     // the source has looked at the table when it shows a caveat that depends on a later grant
-    await sql('grant select on handled_id_seq to handled; grant create on schema public to handled');
-    await sql('grant all on all tables in schema public to handled');
+    await sql('grant select on handled_id_seq to handled; create schema if not exists halod_public');
+    await sql('grant all on schema halod_public to handled; grant all on all tables in schema halod_public to handled');
     await reading.statusWhen(({ state, error }) => state === 'running' && error === null);
     await sql('revoke select on handled_id_seq from handled');
     await queue().server.kill();

@@ -180,7 +180,7 @@ for (const way of ['directly', 'through PgBouncer']) {
     const url = pooler === undefined ? queue().url : `postgres://app@127.0.0.1:${pooler.port}/postgres`;
     const reading = await Reading.start(t, sourceAt(url, table));
     // once the position is saved, both connections are open
-    const saved = `select from halod_positions where source = '${table}'`;
+    const saved = `select from halod_public.positions where source = '${table}'`;
     await until('the position', 40_000, () =>
       queue()
         .pool.query(saved)

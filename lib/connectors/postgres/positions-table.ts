@@ -1,4 +1,7 @@
-/** The table `halod_positions`, in the schema of an outbox. It has a row for each source that reads the outbox, in any cluster. */
+/**
+ * The table `positions`, which has a row for each source that reads an outbox, in any cluster. It is in a schema of its own
+ * ("The copy of the position" in docs/design/sources.md).
+ */
 import type { PostgresConnection } from './postgres-connection.js';
 import type { SavedPosition } from './postgres-history.js';
 import { type OutboxTable, seesAllRows } from './postgres-table.js';
@@ -41,7 +44,7 @@ export class PositionsTable {
   readonly #outbox: OutboxTable;
 
   constructor(connection: PostgresConnection, outbox: OutboxTable) {
-    this.name = `${outbox.schema}.halod_positions`;
+    this.name = `${outbox.ownSchema}.positions`;
     this.#connection = connection;
     this.#outbox = outbox;
   }
@@ -51,12 +54,13 @@ export class PositionsTable {
     const connection = this.#connection;
     const [facts] = await connection.query(`
       select floor(extract(epoch from now()) * 1000), case
-        when t is null and has_schema_privilege(${connection.literal(this.#outbox.schema)}::regnamespace::oid, 'create') then 'creatable'
+        when s is null and has_database_privilege(current_database(), 'create') then 'creatable'
+        when t is null and has_schema_privilege(s, 'create') and has_schema_privilege(s, 'usage') then 'creatable'
         when t is null then 'missing'
-        when not has_table_privilege(t, 'select') or ${HIDES_ROWS} then 'unreadable'
+        when not has_schema_privilege(s, 'usage') or not has_table_privilege(t, 'select') or ${HIDES_ROWS} then 'unreadable'
         when has_table_privilege(t, 'insert') and has_table_privilege(t, 'update') then 'writable'
         else 'readable' end
-      from to_regclass(${connection.literal(this.name)}) t`);
+      from ${this.#oids}`);
     const [nowMs, access] = facts!;
     const query = `
       select cluster, source, position, read_times, xmin from ${this.name}
@@ -74,7 +78,7 @@ export class PositionsTable {
   }
 
   async create(): Promise<void> {
-    await this.#connection.query(this.#sqlToCreate((await this.#facts()).needsPolicy));
+    await this.#connection.query((await this.#facts()).toCreate.join('; '));
   }
 
   /** Returns the transaction that has written the row. */
@@ -90,10 +94,13 @@ export class PositionsTable {
 
   /** The SQL with which an operator lets the role save its position. */
   async sqlToAllow(): Promise<string> {
-    const { role } = this.#outbox;
-    const { isMissing, needsPolicy } = await this.#facts();
-    const statements = [`GRANT SELECT, INSERT, UPDATE ON ${this.name} TO ${role}`];
-    if (isMissing) statements.unshift(this.#sqlToCreate(needsPolicy));
+    const { role, ownSchema } = this.#outbox;
+    const { toCreate, needsPolicy } = await this.#facts();
+    const statements = [
+      ...toCreate,
+      `GRANT USAGE ON SCHEMA ${ownSchema} TO ${role}`,
+      `GRANT SELECT, INSERT, UPDATE ON ${this.name} TO ${role}`,
+    ];
     if (needsPolicy) statements.push(`CREATE POLICY ${role} ON ${this.name} TO ${role} USING (true)`);
     return statements.join('; ');
   }
@@ -104,22 +111,22 @@ export class PositionsTable {
     return `DELETE FROM ${this.name} WHERE (outbox, cluster, source) = (${key.join(', ')})`;
   }
 
-  /**
-   * A new table gets row-level security if the outbox has it, because default grants may open it to other roles. It does
-   * not always get it, because `pg_dump` then fails for a backup role without BYPASSRLS.
-   */
-  async #facts(): Promise<{ isMissing: boolean; needsPolicy: boolean }> {
-    const connection = this.#connection;
-    const [facts] = await connection.query(`
-      select t is null, case when t is null then relrowsecurity else ${HIDES_ROWS} end
-      from to_regclass(${connection.literal(this.name)}) t, pg_class
-      where oid = ${connection.literal(this.#outbox.name)}::regclass`);
-    return { isMissing: facts![0] === 't', needsPolicy: facts![1] === 't' };
+  /** Selects the schema as `s` and the table as `t`. `to_regclass` would fail for a role that may not use the schema. */
+  get #oids(): string {
+    return `(
+      select s::oid, (select oid from pg_class where relnamespace = s and relname = 'positions') t
+      from to_regnamespace(${this.#connection.literal(this.#outbox.ownSchema)}) s) oids`;
   }
 
-  #sqlToCreate(hasRowSecurity: boolean): string {
-    const create = `CREATE TABLE IF NOT EXISTS ${this.name} (${COLUMNS})`;
-    return hasRowSecurity ? `${create}; ALTER TABLE ${this.name} ENABLE ROW LEVEL SECURITY` : create;
+  /** `toCreate` names only what is missing, because even `IF NOT EXISTS` needs the right to create. */
+  async #facts(): Promise<{ toCreate: string[]; needsPolicy: boolean }> {
+    const [facts] = await this.#connection.query(`select s is null, t is null, ${HIDES_ROWS} from ${this.#oids}`);
+    const [lacksSchema, lacksTable, needsPolicy] = facts!.map((fact) => fact === 't');
+    const toCreate = [
+      ...(lacksSchema ? [`CREATE SCHEMA IF NOT EXISTS ${this.#outbox.ownSchema}`] : []),
+      ...(lacksTable ? [`CREATE TABLE IF NOT EXISTS ${this.name} (${COLUMNS})`] : []),
+    ];
+    return { toCreate, needsPolicy: needsPolicy! };
   }
 }
 

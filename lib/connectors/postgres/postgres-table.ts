@@ -53,7 +53,7 @@ export interface ReadRows {
 interface TableFacts {
   /** With its schema, and quoted where SQL needs that. */
   readonly name: string;
-  readonly schema: string;
+  readonly own_schema: string;
   readonly role: string;
   readonly sequence: string | null;
   readonly columns: readonly string[];
@@ -71,7 +71,7 @@ const columnsOf = (type: string): string =>
 const describe = (table: string): string => `
 select to_json(facts) from (
   select format('%I.%I', nspname, relname) as name, columns, sequence, seqincrement = 1 and seqcache = 1 as is_in_order,
-    quote_ident(nspname) as schema, quote_ident(current_user) as role, pg_is_in_recovery() as is_standby,
+    quote_ident(('halod_' || nspname)::name) as own_schema, quote_ident(current_user) as role, pg_is_in_recovery() as is_standby,
     ${columnsOf("typcategory = 'A'")} as array_columns, ${columnsOf("typname in ('json', 'jsonb')")} as json_columns,
     exists (select from pg_attribute where attrelid = c.oid and attname = 'data' and atttypid = 'jsonb'::regtype) as is_jsonb
   from pg_class c
@@ -122,8 +122,8 @@ export function isDataException(error: unknown): boolean {
 
 export class OutboxTable {
   readonly name: string;
-  /** The table's schema and the source's role, quoted where SQL needs that. */
-  readonly schema: string;
+  /** The schema for the positions in this table, and the source's role, quoted where SQL needs that. */
+  readonly ownSchema: string;
   readonly role: string;
   readonly sequence: string;
   readonly columns: readonly string[];
@@ -169,7 +169,7 @@ export class OutboxTable {
     messageSize: number,
   ) {
     this.name = facts.name;
-    this.schema = facts.schema;
+    this.ownSchema = facts.own_schema;
     this.role = facts.role;
     this.sequence = facts.sequence!;
     this.columns = facts.columns;
