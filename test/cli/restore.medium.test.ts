@@ -176,6 +176,24 @@ test('the options of a backup are kept, and only raised for what they would drop
   t.regex(reasons.join(), /--history-memory/);
 });
 
+test('the raised age leaves an hour for the oldest channel, in any order of the channels', async (t) => {
+  const content = await contentOf(
+    await filledNode(
+      t,
+      times(2, (i) => ({ channel: `room:${i}` })),
+    ),
+  );
+  for (const hours of [
+    [4.5, 5.9],
+    [5.9, 4.5],
+  ]) {
+    for (const [i, channel] of [...content.channels.values()].entries())
+      Object.assign(channel, { oldestAt: Date.now() - hours[i]! * HOUR });
+    const { options } = optionsToKeep(content, { stated: [statedBy({})], hasOtherHistory: false }, Date.now());
+    t.is(options.historyAgeMs, 7 * HOUR);
+  }
+});
+
 test('messages that were removed while the nodes were read raise no limit, but those of the directory do', async (t) => {
   const node = await filledNode(
     t,

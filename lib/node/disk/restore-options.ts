@@ -116,21 +116,23 @@ function raiseRetention(
   now: number,
 ): { readonly options: StorageOptions; readonly raised: Set<Limit | 'above-maximum'> } {
   const options: Mutable<StorageOptions> = { ...base };
-  const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
+  const baseRules = readChannelPatterns(base.channels);
+  const rules = baseRules.map((rule): Mutable<typeof rule> => ({ ...rule }));
   const raised = new Set<Limit | 'above-maximum'>();
   for (const [name, { messages, bytes, isStream, oldestAt, removedUpTo }] of content.channels) {
     const keepsNothing = settingOf(rules, name, 'history') === 0;
     const hasFixedRetention = name.startsWith(SOURCE_PREFIX);
     if (oldestAt === null || keepsNothing || hasFixedRetention || content.isKeptForGroup(name)) continue;
     const keptAnyway = keptWithoutOptions(name, isStream, rules);
-    /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
+    /** If the limit in `base` is below `needed`, raises it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
-      const rule = rules.find((each) => each[limit] !== undefined && matches(each.pattern, name));
-      if (needed <= Math.max(rule?.[limit] ?? options[key], keptAnyway[limit])) return;
+      const i = rules.findIndex((each) => each[limit] !== undefined && matches(each.pattern, name));
+      if (needed <= Math.max(baseRules[i]?.[limit] ?? base[key], keptAnyway[limit])) return;
       raised.add(needed > maxOf(key) ? 'above-maximum' : limit);
-      if (rule === undefined) options[key] = Math.min(wanted, maxOf(key));
-      else rule[limit] = Math.min(wanted, maxOf(key));
+      const [rule, value] = [rules[i], Math.min(wanted, maxOf(key))];
+      if (rule === undefined) options[key] = Math.max(options[key], value);
+      else rule[limit] = Math.max(rule[limit]!, value);
     };
     const age = now - oldestAt;
     if (isKnown) raise('historyAge', age + START_MS, roundUp(age + HOUR, HOUR));
