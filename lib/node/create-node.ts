@@ -59,7 +59,7 @@ const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers
  * Starts a node in your process, either on a path of your `server` or on a port of its own.
  *
  * The promise resolves once the node serves. If you have not called `server.listen` yet, it resolves at once, and the
- * node starts when the server listens. A failed start is then reported by the event `failed`.
+ * node starts when the server listens. A failed start then emits `failed`, or ends the process if that has no listener.
  * @throws OptionError if an option is not valid
  * @example
  * ```ts
@@ -140,6 +140,7 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
   const relaysByDefault = isMounted && complete.relay && given.relay === undefined;
   const usesCookies = hasLogin || complete.authUrl !== '';
   let awaitsStart = false;
+  let hasStarted = false;
   let shutDown!: ShutDown;
   const node = new Node(
     complete,
@@ -154,6 +155,9 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
       // `nuxt dev` starts a new thread while the old one closes
       mayHavePredecessor: mayStart !== undefined && !isMainThread,
       awaitsStart: () => awaitsStart,
+      onUnhandledFailure: (error) => {
+        if (!hasStarted && !awaitsStart) exitWith(error);
+      },
       failover: relaysByDefault ? { usesCookies } : undefined,
       takeShutDown: (taken) => {
         shutDown = taken;
@@ -168,7 +172,10 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
   };
   const started = mayStart?.(node).then(start) ?? start();
   // a failure is handled below, and must not count as an unhandled rejection until then
-  started.catch(() => stopHandling?.());
+  started.then(
+    () => (hasStarted = true),
+    () => stopHandling?.(),
+  );
   awaitsStart = server === undefined || (await listensSoon(server));
   // the app's own start may depend on this call, and the rest of the cluster on that
   if (awaitsStart && mayStart !== undefined)
@@ -185,11 +192,16 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
       addOptionNames(error);
       // the app needs a moment to add its listener
       await setImmediate();
-      // without a listener the error becomes an unhandled rejection, which by default ends the process
-      if (!node.emit('failed', error)) throw error;
+      if (!node.emit('failed', error)) exitWith(error);
     });
   }
   return node;
+}
+
+/** Throwing would not do, because Angular, Next.js and many error trackers only log what the app has not caught. */
+function exitWith(error: Error): never {
+  console.error('halod: the node cannot start:', error);
+  process.exit(1);
 }
 
 function checkHooks(hooks: CreateNodeOptions, { publishUrl }: NodeOptions): void {

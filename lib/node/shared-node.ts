@@ -32,7 +32,8 @@ const NODES = Symbol.for('halod.sharedNodes');
  * out, the node refuses all clients until the process restarts.
  *
  * If a server listens already, the promise waits up to 3 s for the node to serve. Otherwise it resolves at once, and the
- * node starts with the server, so a build starts no node. A start that fails later is reported by the event `failed`.
+ * node starts with the server, so a build starts no node. A start that fails later emits `failed`, or ends the process if
+ * that has no listener.
  * @throws OptionError if an option is not valid, or would keep clients out but comes after a call without options
  * @example
  * ```ts

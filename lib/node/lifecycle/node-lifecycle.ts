@@ -41,6 +41,8 @@ export class NodeLifecycle {
   #phase: Phase = { name: 'opening', run: null };
   /** The first failure. It is not a phase, because the disk can fail in any of them, even while it is being closed. */
   #failure: Error | null = null;
+  /** Why the node must not go on, although it is intact. */
+  #refusal: Error | null = null;
 
   constructor(setup: NodeSetup) {
     this.parts = createParts(setup, this);
@@ -80,11 +82,16 @@ export class NodeLifecycle {
     return this.#phase.run === null ? this.startup.awaited : 'the other nodes of its cluster';
   }
 
+  /** Null unless the node stops by itself. */
+  get #stopCause(): Error | null {
+    return this.#failure ?? this.#refusal;
+  }
+
   get stopReason(): string {
     const phase = this.#phase;
     if (phase.name === 'start-failed') return `the node could not start: ${phase.error.message}`;
     if (this.#failure !== null) return `the node has failed: ${this.#failure.message}`;
-    return phase.name === 'stopped' ? phase.reason : 'the node was closed';
+    return phase.name === 'stopped' ? phase.reason : (this.#refusal?.message ?? 'the node was closed');
   }
 
   // starting
@@ -125,6 +132,7 @@ export class NodeLifecycle {
       setTimeout(() => this.isStopped || this.run.reportIfWaiting(level), ms).unref();
     const reports = [reportAfter(NOTICE_OF_SLOW_START_AFTER_MS, 'notice'), reportAfter(TIMEOUTS.lastingMs, 'warning')];
     await serving.finally(() => reports.forEach(clearTimeout));
+    if (this.isStopped && this.#stopCause !== null) throw this.#stopCause;
   }
 
   // running
@@ -199,7 +207,8 @@ export class NodeLifecycle {
     if (this.isStopped) return;
     this.log('alarm', `${alarm}; ${SHARED_IDENTITY_ADVICE}`);
     this.parts.listeners.keepPath();
-    void this.stop(new Error(reason));
+    this.#refusal = new Error(reason);
+    void this.stop({ isSuperseded: true });
   }
 
   // stopping
@@ -212,23 +221,23 @@ export class NodeLifecycle {
   }
 
   /** Stops at once, without a handover. */
-  stop(identityConflict: Error | null = null): Promise<void> {
+  stop({ isSuperseded = false } = {}): Promise<void> {
     if (this.#phase.name === 'stopped') return this.#phase.closed;
     const { run } = this.#phase;
     const closed = stopParts(this.parts, this.startup, run, this.gracefulStop).then(() =>
-      this.#emitClosed(identityConflict),
+      this.#emitClosed(isSuperseded),
     );
-    this.#phase = { name: 'stopped', run, reason: identityConflict?.message ?? this.stopReason, closed };
+    this.#phase = { name: 'stopped', run, reason: this.stopReason, closed };
     return closed;
   }
 
-  #emitClosed(identityConflict: Error | null): void {
-    const { node } = this.parts;
+  #emitClosed(isSuperseded: boolean): void {
+    const { node, starter } = this.parts;
     this.log('node', 'closed');
     // the app learns the reason before `closed`
-    if (identityConflict !== null) node.emit('superseded');
-    const failure = this.#failure ?? identityConflict;
-    if (failure !== null) node.emit('failed', failure);
+    if (isSuperseded) node.emit('superseded');
+    const cause = this.#stopCause;
+    if (cause !== null && !node.emit('failed', cause)) starter.onUnhandledFailure?.(cause);
     node.emit('closed');
   }
 }

@@ -29,6 +29,8 @@ export interface Starter {
   readonly mayHavePredecessor?: boolean;
   /** Whether a failed start rejects `createNode`, so that the app never gets the node. */
   awaitsStart?(): boolean;
+  /** Called if the node has stopped by itself, and `failed` had no listener. */
+  onUnhandledFailure?(error: Error): void;
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
   /** These three are for the command's log. They must not call the node, because the core may be running. */

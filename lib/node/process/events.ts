@@ -33,7 +33,8 @@ export interface NodeEvents {
   superseded: [];
   /**
    * The node has stopped by itself: it could not start, could not write history to disk, found its state inconsistent,
-   * or met another process with its identity. It has confirmed no message that it failed to write.
+   * or met another process with its identity. It has confirmed no message that it failed to write. Without a listener, a
+   * node that could not start ends the process.
    */
   failed: [error: Error];
   /** A drain was requested over HTTP. The node drains and stops. */
@@ -89,18 +90,16 @@ export interface CloseOptions {
   readonly drain?: boolean;
 }
 
-/** Resolves once the node serves, or if it leaves or is closed before that; rejects if it fails. */
+/** Resolves once the node serves, or if it leaves or stops before that. */
 export function whenServing(node: EventEmitter<NodeEvents>): Promise<void> {
-  return new Promise((resolve, reject) => {
+  return new Promise((resolve) => {
     const onState = (state: NodeState): void => {
       if (state !== 'serving' && state !== 'left') return;
       node.off('state', onState);
-      node.off('failed', reject);
       node.off('closed', resolve);
       resolve();
     };
     node.on('state', onState);
-    node.on('failed', reject);
     node.on('closed', resolve);
   });
 }

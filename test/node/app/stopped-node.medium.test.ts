@@ -1,7 +1,9 @@
 /** Embedded nodes that cannot start yet, or that stop although their app has not closed them. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../../bench/harness/servers.js';
 import { completeOptions } from '../../../lib/config/complete.js';
@@ -30,6 +32,30 @@ test('a node that could not start names the cause, and fails its health checks',
   await Promise.all([once(node, 'failed'), t.throwsAsync(node.publish('a', 1), { message: /used by another/ })]);
   await checkRefusedUntilReplaced(t, server);
 });
+
+for (const [when, fault, options] of [
+  ['opens its files', '', { assets: 'no such directory' }],
+  [
+    'joins',
+    `node.on('warning', () => {}).once('state', () => (node.core.flush = () => { throw new Error('broken') }));`,
+    { seeds: ['127.0.0.1:SEED'] },
+  ],
+] as const)
+  test(`a node that fails while it ${when} ends an app that only logs uncaught errors`, async (t) => {
+    const seed = createApp().listen(0, '127.0.0.1');
+    t.teardown(() => seed.close().closeAllConnections());
+    await once(seed, 'listening');
+    const app = `
+      import { createServer } from 'node:http';
+      import { createNode } from ${JSON.stringify(new URL('../../../lib/index.js', import.meta.url))};
+      process.on('unhandledRejection', () => {}).on('uncaughtException', () => {});
+      const server = createServer();
+      const node = await createNode({ server, ...${JSON.stringify(options)} });
+      ${fault}
+      server.listen(0, '127.0.0.1');`.replace('SEED', String((seed.address() as AddressInfo).port));
+    const ended = promisify(execFile)(process.execPath, ['--input-type=module', '-e', app], { timeout: 90_000 });
+    await t.throwsAsync(ended, { code: 1, message: /halod: the node cannot start: .*(no such directory|broken)/ });
+  });
 
 test('a node that fails later names the cause, and fails its health checks', async (t) => {
   const server = createApp().listen(0, '127.0.0.1');
