@@ -156,7 +156,7 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
       mayHavePredecessor: mayStart !== undefined && !isMainThread,
       awaitsStart: () => awaitsStart,
       onUnhandledFailure: (error) => {
-        if (!hasStarted && !awaitsStart) exitWith(error);
+        if (error instanceof OptionError || (!hasStarted && !awaitsStart)) exitWith(error);
       },
       failover: relaysByDefault ? { usesCookies } : undefined,
       takeShutDown: (taken) => {

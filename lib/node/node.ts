@@ -73,6 +73,11 @@ export class Node extends AppCalls {
     return this.#lifecycle.stopReason;
   }
 
+  /** @internal */
+  protected onWorker(): void {
+    this.#lifecycle.onWorker();
+  }
+
   /** Whether the node is starting, serving or leaving. */
   get state(): NodeState {
     return this.#lifecycle.state;

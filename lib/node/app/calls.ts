@@ -176,6 +176,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   protected abstract get awaited(): string;
   /** @internal */
   protected abstract get stopReason(): string;
+  /** @internal */
+  protected abstract onWorker(): void;
 
   /**
    * Publishes a JSON value or bytes, and resolves once enough nodes have stored the message (the option `acks`). The
@@ -376,7 +378,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     handler: WorkHandler<ReceivedFrom<R, D>> | MessageOnlyHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
-    return this.groupService.consume(name, reads, handler, options, () => this.#ready);
+    const worker = this.groupService.consume(name, reads, handler, options, () => this.#ready);
+    this.onWorker();
+    return worker;
   }
 
   #subscribeToPattern<D>(pattern: ChannelPattern, { signal, ...options }: StartOptions): AppPatternSubscription<D> {

@@ -32,11 +32,17 @@ export class DataChoice {
     throw new OptionError('data', `data: ${problem}; ${HOW_TO_CHOOSE}`);
   }
 
-  /** Many servers never set `NODE_ENV`, so only a clear sign of development or of a test spares the choice. @throws HalodError */
+  /** @throws HalodError */
   checkNewGroup(): void {
-    if (isDataChosen(this.#given.data) || ['development', 'test'].includes(process.env['NODE_ENV'] ?? '')) return;
-    if (this.#given.port === 0 || this.#server?._connectionKey?.endsWith(':0')) return;
+    const refusal = this.refusalOfGroups();
+    if (refusal !== null) throw new HalodError('bad-request', refusal.message);
+  }
+
+  /** Many servers never set `NODE_ENV`, so only a clear sign of development or of a test spares the choice. */
+  refusalOfGroups(): OptionError | null {
+    if (isDataChosen(this.#given.data) || ['development', 'test'].includes(process.env['NODE_ENV'] ?? '')) return null;
+    if (this.#given.port === 0 || this.#server?._connectionKey?.endsWith(':0')) return null;
     const problem = 'a group needs the option `data` on its node, because a restart loses the jobs in memory';
-    throw new HalodError('bad-request', `${problem}; ${HOW_TO_CHOOSE}`);
+    return new OptionError('data', `${problem}; ${HOW_TO_CHOOSE}`);
   }
 }

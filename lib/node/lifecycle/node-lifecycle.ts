@@ -43,6 +43,7 @@ export class NodeLifecycle {
   #failure: Error | null = null;
   /** Why the node must not go on, although it is intact. */
   #refusal: Error | null = null;
+  #hasHadWorker = false;
 
   constructor(setup: NodeSetup) {
     this.parts = createParts(setup, this);
@@ -101,7 +102,10 @@ export class NodeLifecycle {
     if (parts.sharesPort || parts.starter.mayHavePredecessor) await startup.waitForPredecessor(() => this.isStopped);
     if (this.isStopped) return;
     return startup.open().then(
-      (opened) => (this.isStopped ? startup.undo() : this.#startRun(opened)),
+      (opened) => {
+        if (this.#hasHadWorker) this.#closeIfGroupsAreRefused();
+        return this.isStopped ? startup.undo() : this.#startRun(opened);
+      },
       (error: Error) => this.#onStartFailed(error),
     );
   }
@@ -136,6 +140,21 @@ export class NodeLifecycle {
   }
 
   // running
+
+  /** The app has called `consume`. The check needs the port of its server, so it waits for the startup. */
+  onWorker(): void {
+    this.#hasHadWorker = true;
+    if (this.latestRun !== null) this.#closeIfGroupsAreRefused();
+  }
+
+  /** Otherwise the node would acknowledge jobs that no worker will ever run. */
+  #closeIfGroupsAreRefused(): void {
+    const refusal = this.parts.starter.dataChoice?.refusalOfGroups();
+    if (!refusal || this.isStopped) return;
+    this.#refusal = refusal;
+    this.parts.listeners.keepPath();
+    void this.gracefulStop.close(true);
+  }
 
   /** `act` may call a part of the core that does not request a flush itself, so every step requests one. */
   #step(act: (now: number) => void): void {

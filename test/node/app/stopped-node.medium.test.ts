@@ -33,15 +33,24 @@ test('a node that could not start names the cause, and fails its health checks',
   await checkRefusedUntilReplaced(t, server);
 });
 
-for (const [when, fault, options] of [
-  ['opens its files', '', { assets: 'no such directory' }],
+for (const [when, steps, options] of [
+  ['cannot open its files', 'server.listen(0, HOST);', { assets: 'no such directory' }],
   [
-    'joins',
-    `node.on('warning', () => {}).once('state', () => (node.core.flush = () => { throw new Error('broken') }));`,
+    'fails while it joins',
+    `node.on('warning', () => {}).once('state', () => (node.core.flush = () => { throw new Error('broken') }));
+     server.listen(0, HOST);`,
     { seeds: ['127.0.0.1:SEED'] },
   ],
+  [
+    'has a worker without `data`',
+    `server.listen(FREE, HOST);
+     await node.history('news');
+     process.env.NODE_ENV = '';
+     node.consume('work', { match: 'job:*' }, () => {});`,
+    {},
+  ],
 ] as const)
-  test(`a node that fails while it ${when} ends an app that only logs uncaught errors`, async (t) => {
+  test(`a node that ${when} ends an app that only logs uncaught errors`, async (t) => {
     const seed = createApp().listen(0, '127.0.0.1');
     t.teardown(() => seed.close().closeAllConnections());
     await once(seed, 'listening');
@@ -51,10 +60,13 @@ for (const [when, fault, options] of [
       process.on('unhandledRejection', () => {}).on('uncaughtException', () => {});
       const server = createServer();
       const node = await createNode({ server, ...${JSON.stringify(options)} });
-      ${fault}
-      server.listen(0, '127.0.0.1');`.replace('SEED', String((seed.address() as AddressInfo).port));
+      const [HOST, FREE] = ['127.0.0.1', ${await freePort()}];
+      ${steps}`.replace('SEED', String((seed.address() as AddressInfo).port));
     const ended = promisify(execFile)(process.execPath, ['--input-type=module', '-e', app], { timeout: 90_000 });
-    await t.throwsAsync(ended, { code: 1, message: /halod: the node cannot start: .*(no such directory|broken)/ });
+    await t.throwsAsync(ended, {
+      code: 1,
+      message: /halod: the node cannot start: .*(no such directory|broken|`data`)/,
+    });
   });
 
 test('a node that fails later names the cause, and fails its health checks', async (t) => {

@@ -65,11 +65,10 @@ test.serial('a build may load a shared node without a choice, which fails only o
   await t.throwsAsync(node.publish('room', 1), { message: HOW });
 });
 
-test.serial('without NODE_ENV, a group needs the choice, whether a worker or a request creates it', async (t) => {
+test.serial('without NODE_ENV, a request cannot create a group without the choice, and the node goes on', async (t) => {
   setVariables(t, { NODE_ENV: '' });
   for (const place of [{ port: await freePort() }, { server: await listening(t, await freePort()) }]) {
     const node = await start(t, { ...place, apiKey: KEY });
-    await t.throwsAsync(createGroup(node), { code: 'bad-request', message: HOW });
     const put = { method: 'PUT', headers: { authorization: `Bearer ${KEY}` }, body: '{"match":"job:*"}' };
     const response = await fetch(`${node.url}/v1/groups/work`, {
       ...put,
@@ -79,6 +78,26 @@ test.serial('without NODE_ENV, a group needs the choice, whether a worker or a r
     t.deepEqual((await call(node, '/v1/groups', { headers: put.headers })).body, { groups: [] });
   }
 });
+
+test.serial(
+  'without NODE_ENV and the choice, a worker of the app stops the node, which then takes no job',
+  async (t) => {
+    setVariables(t, { NODE_ENV: '' });
+    for (const isEarly of [true, false]) {
+      const port = await freePort();
+      const server = isEarly ? createServer() : await listening(t, port);
+      t.teardown(() => void server.close());
+      const node = await start(t, { server });
+      if (isEarly) node.on('state', (state) => t.fail(`the node is ${state}`));
+      const failed = once(node, 'failed');
+      node.consume('work', { match: 'job:*' }, () => undefined);
+      if (isEarly) server.listen(port, '127.0.0.1');
+      t.regex((await failed)[0].message, HOW);
+      await t.throwsAsync(node.publish('job:1', 1), { message: HOW });
+      t.is((await call({ url: `http://127.0.0.1:${port}/halod` }, '/readyz')).status, 503);
+    }
+  },
+);
 
 test.serial('a group needs no choice on port 0, in development or in a test', async (t) => {
   setVariables(t, { NODE_ENV: 'staging' });
@@ -90,7 +109,6 @@ test.serial('a group needs no choice on port 0, in development or in a test', as
   t.teardown(() => shared.close({ drain: false }));
   await createGroup(shared);
   const node = await start(t, { port: await freePort() });
-  await t.throwsAsync(createGroup(node), { message: HOW });
   for (const NODE_ENV of ['development', 'test']) {
     setVariables(t, { NODE_ENV });
     await createGroup(node);
