@@ -25,6 +25,7 @@ import { listensSoon } from './entrances/server/server-mount.js';
 import { coreOptions } from './lifecycle/core-options.js';
 import { type ShutDown, shutDownOnSignals } from './lifecycle/shutdown/handle-signals.js';
 import { checkPm2 } from './lifecycle/shutdown/pm2.js';
+import type { Starter } from './lifecycle/starter.js';
 import { Node } from './node.js';
 import { optionNamesFor } from './process/warnings.js';
 
@@ -79,13 +80,15 @@ export async function createNode(options: CreateNodeOptions = {}): Promise<Node>
 
 const SHARED_START_WAIT_MS = 3_000;
 
-/** Until its promise resolves, the node touches no file, port or signal. */
-type MayStart = (node: Node) => Promise<void>;
+interface Sharing extends Pick<Starter, 'onWorker'> {
+  /** Until its promise resolves, the node touches no file, port or signal. */
+  mayStart(node: Node): Promise<void>;
+}
 
 /** Like `createNode`, with a start that can be put off, and that is awaited only briefly. @internal */
-export async function createNodeWhen(options: CreateNodeOptions, mayStart?: MayStart): Promise<Node> {
+export async function createNodeWhen(options: CreateNodeOptions, sharing?: Sharing): Promise<Node> {
   try {
-    return await startNode(options, mayStart);
+    return await startNode(options, sharing);
   } catch (error) {
     addOptionNames(error);
     throw error;
@@ -96,7 +99,7 @@ function addOptionNames(error: unknown): void {
   if (error instanceof OptionError) error.message += optionNamesFor(error.message);
 }
 
-async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<Node> {
+async function startNode(all: CreateNodeOptions, sharing?: Sharing): Promise<Node> {
   const { handleSignals = all.server !== undefined, ...options } = all;
   if (typeof handleSignals !== 'boolean')
     throw new OptionError('handleSignals', 'handleSignals: must be true or false');
@@ -127,7 +130,7 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
   checkHooks(options, complete);
   const dataChoice = new DataChoice(given, server);
   // a build may load a shared node, which is therefore only checked when it starts
-  if (mayStart === undefined) dataChoice.checkStart();
+  if (sharing === undefined) dataChoice.checkStart();
   const embedding = {
     path,
     ...(server && { server }),
@@ -153,7 +156,8 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
       dataChoice,
       hasDefaultMemory: given.historyMemory === undefined,
       // `nuxt dev` starts a new thread while the old one closes
-      mayHavePredecessor: mayStart !== undefined && !isMainThread,
+      mayHavePredecessor: sharing !== undefined && !isMainThread,
+      onWorker: sharing?.onWorker,
       awaitsStart: () => awaitsStart,
       onUnhandledFailure: (error) => {
         if (error instanceof OptionError || (!hasStarted && !awaitsStart)) exitWith(error);
@@ -170,7 +174,7 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
     if (handleSignals) stopHandling = shutDownOnSignals(node, shutDown, server, workMs);
     return node.start();
   };
-  const started = mayStart?.(node).then(start) ?? start();
+  const started = sharing?.mayStart(node).then(start) ?? start();
   // a failure is handled below, and must not count as an unhandled rejection until then
   started.then(
     () => (hasStarted = true),
@@ -178,7 +182,7 @@ async function startNode(all: CreateNodeOptions, mayStart?: MayStart): Promise<N
   );
   awaitsStart = server === undefined || (await listensSoon(server));
   // the app's own start may depend on this call, and the rest of the cluster on that
-  if (awaitsStart && mayStart !== undefined)
+  if (awaitsStart && sharing !== undefined)
     awaitsStart = await Promise.race([
       started.then(() => true),
       setTimeout(SHARED_START_WAIT_MS, false, { ref: false }),

@@ -5,6 +5,7 @@ import type { NodeOptions } from '../config/options.js';
 import type { Core } from '../core/core.js';
 import type { NodeState } from '../core/host/ports.js';
 import type { Restored } from '../core/log/ports.js';
+import type { Consumer } from '../reader/consumer.js';
 import type { NodeId } from '../wire/ids.js';
 import { AppCalls, type AppContext } from './app/calls.js';
 import type { Embedding } from './entrances/server/embedding.js';
@@ -74,8 +75,9 @@ export class Node extends AppCalls {
   }
 
   /** @internal */
-  protected onWorker(): void {
+  protected onWorker(group: string, worker: Consumer): void {
     this.#lifecycle.onWorker();
+    this.#lifecycle.parts.starter.onWorker?.(group, worker);
   }
 
   /** Whether the node is starting, serving or leaving. */

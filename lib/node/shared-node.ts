@@ -2,6 +2,7 @@
 import { isBlank, PROTECTIONS } from '../config/lost-settings.js';
 import { OptionError } from '../config/options.js';
 import { addEnvironment } from '../config/resolve.js';
+import type { Consumer } from '../reader/consumer.js';
 import { StandInServer } from './app/stand-in-server.js';
 import { type CreateNodeOptions, createNodeWhen } from './create-node.js';
 import { DEFAULT_PATH } from './entrances/server/embedding.js';
@@ -29,7 +30,8 @@ const NODES = Symbol.for('halod.sharedNodes');
  * Gives your process one node, on the HTTP server that your framework has started or will start. Every call with the
  * same `path` returns the same node, also after a hot reload and from another bundle. Unless `NODE_ENV` is `production`,
  * the node switches to the hooks and schemas of the latest call. If a call adds a hook or an option that keeps clients
- * out, the node refuses all clients until the process restarts.
+ * out, the node refuses all clients until the process restarts. If `NODE_ENV` is `development`, `consume` closes the
+ * earlier worker of its group.
  *
  * If a server listens already, the promise waits up to 3 s for the node to serve. Otherwise it resolves at once, and the
  * node starts with the server, so a build starts no node. A start that fails later emits `failed`, or ends the process if
@@ -104,20 +106,34 @@ function start(path: string, { port, ...options }: CreateNodeOptions, forget: ()
     throw new OptionError('port', 'port: must be the number of the port on which your server listens');
   const server = new StandInServer(path, port as number | undefined);
   // the options are not checked, because a build usually lacks the secrets
-  if (isBuild()) return createNodeWhen({ server, path }, () => new Promise(() => undefined));
+  if (isBuild()) return createNodeWhen({ server, path }, { mayStart: () => new Promise(() => undefined) });
   const release = (): void => {
     server.release();
     forget();
   };
-  const created = createNodeWhen({ ...options, server, path }, (node) => {
+  const mayStart = (node: Node): Promise<void> => {
     node.once('closed', () => {
       // a node that has failed, or that an operator has drained, keeps its path and must not be replaced
       if (!hasNode(server, path)) release();
     });
     return server.watch(node.options, (text) => warn(node, text));
-  });
+  };
+  const created = createNodeWhen({ ...options, server, path }, { mayStart, onWorker: replacingWorkers() });
   created.catch(release);
   return created;
+}
+
+/**
+ * After an edit, a development server runs `consume` again, and the earlier worker would keep running the old code. A call
+ * of `sharedNode` is no sign of that, because a framework may reload only the worker's module, or only the node's.
+ */
+function replacingWorkers(): (group: string, worker: Consumer) => void {
+  const latest = new Map<string, Consumer>();
+  return (group, worker) => {
+    if (process.env['NODE_ENV'] !== 'development') return;
+    void latest.get(group)?.close();
+    latest.set(group, worker);
+  };
 }
 
 /** Next.js and SvelteKit run the app's modules while they build. Other builds are safe because no server listens. */

@@ -120,6 +120,29 @@ test.serial('a reload replaces hooks and schemas, and names the options that nee
   t.regex(warnings.join(), /the change of `history`, `authorize` .* restart/);
 });
 
+for (const [NODE_ENV, expected] of [
+  ['development', ['edited', 'other']],
+  ['production', ['edited', 'old', 'other']],
+] as const)
+  test.serial(`in ${NODE_ENV}, these workers get jobs after a second consume: ${expected.join(', ')}`, async (t) => {
+    setVariable(t, 'NODE_ENV', NODE_ENV);
+    await listen(t);
+    const node = await share(t, { data: false });
+    const busy = new Set<string>();
+    const finish = Promise.withResolvers<void>();
+    const work = (group: string, name: string): Promise<void> =>
+      node
+        .consume(group, { match: 'job:*' }, () => busy.add(name) && finish.promise, { concurrency: 1, limit: 1 })
+        .ready();
+    await Promise.all([work('mail', 'old'), work('log', 'other')]);
+    await work('mail', 'edited');
+    await Promise.all([node.publish('job:1', 1), node.publish('job:2', 2)]);
+    await until(() => expected.every((name) => busy.has(name)));
+    finish.resolve();
+    await node.close();
+    t.deepEqual([...busy].sort(), expected);
+  });
+
 test.serial('after a call without options, a call with a login fails, and the node refuses all clients', async (t) => {
   const app = await listen(t);
   await (await share(t)).publish('room', 'private');

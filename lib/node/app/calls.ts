@@ -177,7 +177,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** @internal */
   protected abstract get stopReason(): string;
   /** @internal */
-  protected abstract onWorker(): void;
+  protected abstract onWorker(group: string, worker: Consumer): void;
 
   /**
    * Publishes a JSON value or bytes, and resolves once enough nodes have stored the message (the option `acks`). The
@@ -379,7 +379,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     options: ConsumeOptions = {},
   ): Consumer {
     const worker = this.groupService.consume(name, reads, handler, options, () => this.#ready);
-    this.onWorker();
+    this.onWorker(name, worker);
     return worker;
   }
 

@@ -5,6 +5,7 @@ import type { NodeOptions, SecretOption } from '../../config/options.js';
 import type { MemberTransition } from '../../core/cluster/events.js';
 import type { Core } from '../../core/core.js';
 import type { NodePorts } from '../../core/host/ports.js';
+import type { Consumer } from '../../reader/consumer.js';
 import type { AdminAct } from '../access/logs/admin-log.js';
 import type { DataChoice } from '../disk/data-choice.js';
 import type { Identity } from '../peers/identity.js';
@@ -31,6 +32,8 @@ export interface Starter {
   awaitsStart?(): boolean;
   /** Called if the node has stopped by itself, and `failed` had no listener. */
   onUnhandledFailure?(error: Error): void;
+  /** Called for each `consume` of the app. */
+  readonly onWorker?: ((group: string, worker: Consumer) => void) | undefined;
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
   /** These three are for the command's log. They must not call the node, because the core may be running. */
