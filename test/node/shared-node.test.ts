@@ -127,7 +127,7 @@ for (const [NODE_ENV, expected] of [
   test.serial(`in ${NODE_ENV}, these workers get jobs after a second consume: ${expected.join(', ')}`, async (t) => {
     setVariable(t, 'NODE_ENV', NODE_ENV);
     await listen(t);
-    const node = await share(t, { data: false });
+    const node = (await share(t, { data: false })).on('warning', () => undefined);
     const busy = new Set<string>();
     const finish = Promise.withResolvers<void>();
     const work = (group: string, name: string): Promise<void> =>
@@ -183,6 +183,23 @@ test.serial('a call with a wrong option leaves the path free for the corrected o
     await t.throwsAsync(sharedNode(wrong), { name: 'OptionError' });
   await share(t);
   t.is((await call(app, '/livez')).status, 200);
+});
+
+test.serial("the server through which Angular's build renders pages does not start the node", async (t) => {
+  const node = await share(t);
+  const renderer = createServer().unref().listen(0, '127.0.0.1');
+  t.teardown(() => renderer.close());
+  await once(renderer, 'listening');
+  const app = await listen(t);
+  await until(() => node.state === 'serving');
+  t.is(node.url, app.url);
+});
+
+test.serial('a worker needs no `data` if the server that comes later listens on port 0', async (t) => {
+  setVariable(t, 'NODE_ENV', 'staging');
+  const worker = (await share(t)).consume('mail', { match: 'job:*' }, () => undefined);
+  await listen(t);
+  await t.notThrowsAsync(worker.ready());
 });
 
 test.serial('a build writes no file, dials no seed, handles no signal, and ends', async (t) => {

@@ -7,8 +7,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { AppServer } from '../entrances/server/embedding.js';
 import { activeHandles, connectionsOf } from '../process/net/active-handles.js';
 
-/** The first reports a server that begins to listen. The others reveal an older one that `activeHandles` has missed. */
-const CHANNELS = ['tracing:net.server.listen:asyncEnd', 'net.server.socket', 'http.server.request.start'];
+const LISTENING = 'tracing:net.server.listen:asyncEnd';
+/** These reveal an older server that `activeHandles` has missed. */
+const CHANNELS = ['net.server.socket', 'http.server.request.start'];
 /** `node:cluster` gives connections to its workers in turn, so it may take as many probes as there are workers. */
 const PROBES_MAX = 200;
 const PROBE_INTERVAL_MS = 10;
@@ -36,8 +37,14 @@ export function watchServers(onServer: (server: AppServer) => void): () => void 
     const { socket, server = socket?.server } = message as { server?: unknown; socket?: { server?: unknown } };
     if (isListeningHttpServer(server)) onServer(server);
   };
+  let isWatching = true;
+  // Node reports the server just before it notes which port was asked for
+  const onListening = (message: unknown): void => process.nextTick(() => isWatching && onMessage(message));
+  subscribe(LISTENING, onListening);
   for (const name of CHANNELS) subscribe(name, onMessage);
   return () => {
+    isWatching = false;
+    unsubscribe(LISTENING, onListening);
     for (const name of CHANNELS) unsubscribe(name, onMessage);
   };
 }

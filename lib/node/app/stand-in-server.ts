@@ -5,6 +5,7 @@
 import { EventEmitter } from 'node:events';
 import { type IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { isMainThread } from 'node:worker_threads';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { ListeningServer } from '../disk/data-choice.js';
@@ -33,7 +34,7 @@ export class StandInServer extends Server {
     this.#port = port;
   }
 
-  /** Call it once the node is mounted. Resolves at the first real server, whose address becomes the node's. */
+  /** Call it once the node is mounted. Resolves at the app's first server, whose address becomes the node's. */
   watch({ seeds, advertise }: NodeOptions, warn: (text: string) => void): Promise<void> {
     return new Promise((resolve) => {
       const onServer = (server: AppServer): void => {
@@ -41,6 +42,7 @@ export class StandInServer extends Server {
         const address = addressOf(server);
         if (this.#port !== undefined && address?.port !== this.#port) return;
         this.#add(server);
+        if (this.#port === undefined && isToolServer(server)) return;
         if (!this.listening) {
           this.#address = address ?? (seeds.length === 0 ? NO_ADDRESS : null);
           // these are the properties from which a node learns the state, the requested port and the scheme of its server
@@ -115,6 +117,16 @@ export class StandInServer extends Server {
 function addressOf(server: AppServer): AddressInfo | null {
   const address = server.address();
   return typeof address === 'string' ? null : address;
+}
+
+/**
+ * A build may render pages through a server of its own, as Angular's does. No deployment or development server listens
+ * like that: in a worker thread, on a port that the system picks, and without keeping the thread alive.
+ */
+function isToolServer(server: AppServer): boolean {
+  // Node sets the internal `_unref` even before the server has a handle to ask
+  const { _connectionKey: key, _unref: isUnreferenced } = server as ListeningServer & { readonly _unref?: boolean };
+  return !isMainThread && isUnreferenced === true && key?.endsWith(':0') === true;
 }
 
 function isOnAppPort(server: AppServer): boolean {

@@ -111,7 +111,7 @@ test.serial('a group needs no choice on port 0, in development or in a test', as
   const node = await start(t, { port: await freePort() });
   for (const NODE_ENV of ['development', 'test']) {
     setVariables(t, { NODE_ENV });
-    await createGroup(node);
+    await t.notThrowsAsync(createGroup(node));
   }
 });
 
