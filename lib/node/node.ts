@@ -75,9 +75,8 @@ export class Node extends AppCalls {
   }
 
   /** @internal */
-  protected onWorker(group: string, worker: Consumer): void {
-    this.#lifecycle.onWorker();
-    this.#lifecycle.parts.starter.onWorker?.(group, worker);
+  protected addWorker(group: string, create: () => Consumer): Consumer {
+    return this.#lifecycle.addWorker(group, create);
   }
 
   /** Whether the node is starting, serving or leaving. */

@@ -136,7 +136,7 @@ function replacingWorkers(): (group: string, worker: Consumer) => void {
   };
 }
 
-/** Next.js and SvelteKit run the app's modules while they build. Other builds are safe because the app's server does not listen. */
+/** Next.js and SvelteKit run the app's modules while they build. In other builds, the node finds no server to start with. */
 function isBuild(): boolean {
   const { env } = process;
   return env['NEXT_PHASE'] === 'phase-production-build' || env['SVELTEKIT_FORK'] === 'true';

@@ -177,7 +177,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** @internal */
   protected abstract get stopReason(): string;
   /** @internal */
-  protected abstract onWorker(group: string, worker: Consumer): void;
+  protected abstract addWorker(group: string, create: () => Consumer): Consumer;
 
   /**
    * Publishes a JSON value or bytes, and resolves once enough nodes have stored the message (the option `acks`). The
@@ -378,9 +378,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     handler: WorkHandler<ReceivedFrom<R, D>> | MessageOnlyHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
-    const worker = this.groupService.consume(name, reads, handler, options, () => this.#ready);
-    this.onWorker(name, worker);
-    return worker;
+    return this.addWorker(name, () => this.groupService.consume(name, reads, handler, options, () => this.#ready));
   }
 
   #subscribeToPattern<D>(pattern: ChannelPattern, { signal, ...options }: StartOptions): AppPatternSubscription<D> {

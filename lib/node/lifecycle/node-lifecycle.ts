@@ -7,8 +7,10 @@
  *     start-failed
  */
 
+import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeState } from '../../core/host/ports.js';
+import type { Consumer } from '../../reader/consumer.js';
 import type { Generation } from '../../wire/ids.js';
 import { SHARED_IDENTITY_ADVICE } from '../peers/links/link-warnings.js';
 import { describeError } from '../process/boundary.js';
@@ -141,10 +143,15 @@ export class NodeLifecycle {
 
   // running
 
-  /** The app has called `consume`. The check needs the port of its server, so it waits for the startup. */
-  onWorker(): void {
+  /** For the app's `consume`. @throws HalodError */
+  addWorker(group: string, create: () => Consumer): Consumer {
+    if (this.#refusal !== null) throw new HalodError('draining', this.stopReason);
+    const worker = create();
+    this.parts.starter.onWorker?.(group, worker);
     this.#hasHadWorker = true;
+    // the check needs the port of the app's server, so a node that is still opening makes it in `start`
     if (this.latestRun !== null) this.#closeIfGroupsAreRefused();
+    return worker;
   }
 
   /** Otherwise the node would acknowledge jobs that no worker will ever run. */

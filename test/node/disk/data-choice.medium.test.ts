@@ -79,25 +79,24 @@ test.serial('without NODE_ENV, a request cannot create a group without the choic
   }
 });
 
-test.serial(
-  'without NODE_ENV and the choice, a worker of the app stops the node, which then takes no job',
-  async (t) => {
-    setVariables(t, { NODE_ENV: '' });
-    for (const isEarly of [true, false]) {
-      const port = await freePort();
-      const server = isEarly ? createServer() : await listening(t, port);
-      t.teardown(() => void server.close());
-      const node = await start(t, { server });
-      if (isEarly) node.on('state', (state) => t.fail(`the node is ${state}`));
-      const failed = once(node, 'failed');
-      node.consume('work', { match: 'job:*' }, () => undefined);
-      if (isEarly) server.listen(port, '127.0.0.1');
-      t.regex((await failed)[0].message, HOW);
-      await t.throwsAsync(node.publish('job:1', 1), { message: HOW });
-      t.is((await call({ url: `http://127.0.0.1:${port}/halod` }, '/readyz')).status, 503);
-    }
-  },
-);
+test.serial('without NODE_ENV and the choice, a worker of the app stops the node', async (t) => {
+  setVariables(t, { NODE_ENV: '' });
+  for (const isEarly of [true, false]) {
+    const port = await freePort();
+    const server = isEarly ? createServer() : await listening(t, port);
+    t.teardown(() => void server.close());
+    const node = await start(t, { server });
+    if (isEarly) node.on('state', (state) => t.fail(`the node is ${state}`));
+    const failed = once(node, 'failed');
+    const consume = () => node.consume('work', { match: 'job:*' }, () => undefined);
+    consume();
+    if (isEarly) server.listen(port, '127.0.0.1');
+    else t.throws(consume, { message: HOW });
+    t.regex((await failed)[0].message, HOW);
+    await t.throwsAsync(node.publish('job:1', 1), { message: HOW });
+    t.is((await call({ url: `http://127.0.0.1:${port}/halod` }, '/readyz')).status, 503);
+  }
+});
 
 test.serial('a group needs no choice on port 0, in development or in a test', async (t) => {
   setVariables(t, { NODE_ENV: 'staging' });
