@@ -38,10 +38,12 @@ export async function getGroups(options: CommonOptions): Promise<GroupInfo[]> {
 
 export function formatGroups(groups: readonly GroupInfo[]): string[] {
   return formatTable(
-    ['group', ...rightAligned('lag', 'leased', 'failed so far'), 'node', 'reads'],
+    ['group', ...rightAligned('lag', 'leased', 'delayed', 'failed so far'), 'node', 'reads'],
     groups.map((group) => [
       escaped(group.name),
-      ...[group.lag, group.leased, group.setAside].map(formatCount),
+      ...[group.lag, group.leased].map(formatCount),
+      group.delay ? `${formatCount(group.delayed)} by ${formatCount(group.delay)} s` : '-',
+      formatCount(group.setAside),
       escaped(group.node),
       escaped(describeChannels(group)),
     ]),

@@ -10,7 +10,7 @@ export const openGroups: OpenView = () => async () => {
     get<{ groups: GroupInfo[] }>('groups'),
     get<ChannelList>('channels', { match: `${DEAD_LETTER_PREFIX}*`, limit: String(ROWS_MAX) }),
   ]);
-  const rows = groups.map(({ name, node, lag, leased, setAside, ...reads }) => [
+  const rows = groups.map(({ name, node, lag, leased, delay, delayed, setAside, ...reads }) => [
     name,
     'match' in reads
       ? link(addressOf('channels', { match: reads.match }), reads.match)
@@ -18,11 +18,17 @@ export const openGroups: OpenView = () => async () => {
     nodeElement(node),
     element(lag > 0 && leased === 0 ? 'span.warn' : 'span', formatNumber(lag)),
     formatNumber(leased),
+    delay ? `${formatNumber(delayed)} by ${delay} s` : '-',
     countIn(deadLetters, DEAD_LETTER_PREFIX + name),
     formatNumber(setAside),
   ]);
   return () => {
-    const titles = ['group', 'reads', 'node', ...numeric('lag', 'leased', 'dead letters now', 'failed so far')];
+    const titles = [
+      'group',
+      'reads',
+      'node',
+      ...numeric('lag', 'leased', 'delayed', 'dead letters now', 'failed so far'),
+    ];
     show('groups', table(titles, rows, 'There are no groups of workers.'));
     showMissingNodes(deadLetters);
   };

@@ -11,8 +11,10 @@ const put = async (node: Node, name: string, fields: object) =>
   (await call(node, `/v1/groups/${name}`, { method: 'PUT', headers, body: JSON.stringify({ ...MAIL, ...fields }) }))
     .body;
 
+const infoOf = async (node: Node, name: string) => (await call(node, `/v1/groups/${name}`)).body;
+
 async function untilMailHas(node: Node, field: string, value: number): Promise<void> {
-  for (let left = 400; (await put(node, 'mail', {}))[field] !== value; await pause(50))
+  for (let left = 400; (await infoOf(node, 'mail'))[field] !== value; await pause(50))
     if (left-- === 0) throw new Error(`${field} has not become ${value}`);
 }
 
@@ -36,7 +38,7 @@ for (const where of ['publisher', 'node'] as const) {
     }
     await untilMailHas(node, 'lag', 0);
     t.deepEqual(got.slice(4), [got[0], got[2]]);
-    t.like([await put(node, 'mail', {}), await put(node, 'other', {})], [{ attempts: 2, backoff: 0 }, { lag: 2 }]);
+    t.like([await infoOf(node, 'mail'), await infoOf(node, 'other')], [{ attempts: 2, backoff: 0 }, { lag: 2 }]);
   });
 }
 

@@ -35,6 +35,8 @@ export type GroupInfo = GroupDefinition & {
   /** Messages that are due and not acknowledged, including the `leased` ones that workers have now. */
   readonly lag: number;
   readonly leased: number;
+  /** Messages whose `delay` is not over. */
+  readonly delayed: number;
   /** The number of dead letters. */
   readonly setAside: number;
 };
@@ -91,7 +93,10 @@ export interface MessageOnlyHandler<D = unknown> {
   (message: WireMessage<D>): unknown;
 }
 
-/** The options of `consume`. */
+/**
+ * The options of `consume`. `whenFull`, `attempts`, `backoff` and `delay` apply to the whole group, which has those of
+ * the worker that started last.
+ */
 export interface ConsumeOptions {
   /** The maximum number of handlers that run at once. Default: the value of `limit`. */
   readonly concurrency?: number | undefined;
@@ -103,24 +108,14 @@ export interface ConsumeOptions {
   readonly timeout?: number | undefined;
   /**
    * What happens when the group's backlog has filled its share of memory. `refuse` applies backpressure: publishes
-   * fail with `overloaded`. `drop` loses the oldest messages. By default the group keeps its setting, which is `refuse`
-   * for a new group.
+   * fail with `overloaded`. `drop` loses the oldest messages. Default: `refuse`.
    */
   readonly whenFull?: WhenFull | undefined;
-  /**
-   * How often a message is tried before it becomes a dead letter, from 1 to 100. By default the group keeps its setting,
-   * which is 5 for a new group.
-   */
+  /** How often a message is tried before it becomes a dead letter, from 1 to 100. Default: 5. */
   readonly attempts?: number | undefined;
-  /**
-   * The seconds before the first retry. The wait doubles with each attempt, up to a day. By default the group keeps its
-   * setting, which is 1 for a new group.
-   */
+  /** The seconds before the first retry. The wait doubles with each attempt, up to a day. Default: 1. */
   readonly backoff?: number | undefined;
-  /**
-   * The seconds after its publish at which the group gets a message, up to 30 days. By default the group keeps its
-   * setting, which is 0 for a new group.
-   */
+  /** The seconds after its publish at which the group gets a message, up to 30 days. Default: 0. */
   readonly delay?: number | undefined;
   /**
    * The seconds after which the messages of a dead worker go to another. A running worker renews its leases. A value

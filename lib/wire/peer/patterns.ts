@@ -191,7 +191,7 @@ const MESSAGES = {
   /** The answer to both. `durationMs` is 0 unless jobs stay leased. */
   'group-settled': [188, { req: uint, durationMs: uint, hasExpired: bool }],
   'group-count': [189, groupRequest],
-  'group-counted': [190, { req: uint, lag: uint, leased: uint, ready: uint, deadLetters: uint }],
+  'group-counted': [190, { req: uint, lag: uint, leased: uint, ready: uint, deadLetters: uint, delayed: uint }],
 } as const;
 
 export type PatternMessage = MessageOf<typeof MESSAGES>;

@@ -37,6 +37,8 @@ export interface GroupStatus extends GroupSettings {
   /** Messages that are due and not acknowledged, including those that workers have now. */
   readonly lag: number;
   readonly leased: number;
+  /** Messages whose delay is not over. */
+  readonly delayed: number;
   /** Channels whose next job waits only for a worker. */
   readonly ready: number;
   /** The number of dead letters since the group was created. */
@@ -89,7 +91,7 @@ export class GroupCalls {
 
   // groups
 
-  /** Creates a group that starts now. If the group exists with the same channels, only the given settings change. */
+  /** Creates a group that starts now. If the group exists with the same channels, its settings change. */
   put(group: string, change: GroupChange, answer: ResultCallback<GroupSettings>): void {
     checkGroupName(group);
     checkChoice(change.choice);
@@ -205,6 +207,7 @@ export class GroupCalls {
         node: placement.ownerOf(placement.slotOf(GROUP_PREFIX + group))!,
         lag: counts.reduce((sum, { lag }) => sum + lag, 0),
         leased: counts.reduce((sum, { leased }) => sum + leased, 0),
+        delayed: counts.reduce((sum, { delayed }) => sum + delayed, 0),
         ready: counts.reduce((sum, { ready }) => sum + ready, 0),
         setAside: Math.max(...counts.map(({ deadLetters }) => deadLetters)),
       });

@@ -13,13 +13,15 @@ const ENTRIES_PER_STEP = 256;
 export interface Lag {
   lag: number;
   leased: number;
+  /** Jobs whose delay is not over. */
+  delayed: number;
   /** Channels whose next job waits only for a worker. */
   ready: number;
 }
 
 /** A job does not count before its delay is over, but does while it waits for a retry. */
 export function* countLag(parts: GroupParts, backlog: GroupBacklog, leases: Leases): Generator<number, Lag> {
-  const total = { lag: 0, leased: 0, ready: 0 };
+  const total = { lag: 0, leased: 0, delayed: 0, ready: 0 };
   for (const work of [...slotsOf(backlog).values()]) {
     for (const queue of work.slot.isServed ? [...work.queues] : [])
       if (!queue.isOfDeadLetters) yield* countQueue(parts, queue, leases, total);
@@ -45,6 +47,7 @@ function* countQueue(parts: GroupParts, queue: WorkQueue, leases: Leases, total:
       const record = recordOf(queue, queued);
       const isDue = dueTimeOf(queue, queued.stamp, record, settings) <= time;
       if (isDue || !settings.delayMs || record.tries > 0) total.lag++;
+      else total.delayed++;
       if (record.lease !== null && leases.isRunning(record.lease)) total.leased++;
       else if (isDue && isFirst) total.ready++;
       isFirst = false;

@@ -7,13 +7,15 @@ import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { refusesWhenFull } from '../../log/storage/work/backlog.js';
 import { NO_DETAILS } from '../../log/storage/work/hold-merge.js';
 
+type StoredSetting = StoredSettings[keyof StoredSettings];
+
 const DEFAULT_LEASE_MS = 30_000;
 const DEFAULT_BACKOFF_MS = 1_000;
 
-/** An optional setting is absent if it was never set. */
+/** An optional setting is absent if it was never set. A change that omits it returns it to its default. */
 export interface GroupSettings {
   readonly choice: ChannelChoice;
-  /** In a change, 0 counts as not given. */
+  /** In a change, 0 keeps the group's lease, because workers with different leases may share a group. */
   readonly leaseMs: number;
   readonly whenFull?: WhenFull | undefined;
   readonly attempts?: number | undefined;
@@ -35,18 +37,19 @@ export function settingsOf(hold: Hold): GroupSettings {
   };
 }
 
-/** Applies the settings that `change` gives, with at least this version. */
+/** Applies `change`. The settings that differ get at least this version. */
 export function changedSettings(stored: StoredSettings, change: GroupSettings, version: number): StoredSettings {
-  const changed = (setting: StoredSettings['leaseMs'], value: number | undefined): StoredSettings['leaseMs'] =>
-    value === undefined || value === setting?.value
-      ? setting
-      : { value, version: Math.max(version, (setting?.version ?? 0) + 1) };
+  const changed = (setting: StoredSetting, given: number | undefined, omitted?: number): StoredSetting => {
+    const value = given ?? (setting === null ? undefined : omitted);
+    if (value === undefined || value === setting?.value) return setting;
+    return { value, version: Math.max(version, (setting?.version ?? 0) + 1) };
+  };
   return {
     leaseMs: changed(stored.leaseMs, change.leaseMs || undefined),
-    drops: changed(stored.drops, change.whenFull && Number(change.whenFull === 'drop')),
-    attempts: changed(stored.attempts, change.attempts),
-    backoffMs: changed(stored.backoffMs, change.backoffMs),
-    delayMs: changed(stored.delayMs, change.delayMs),
+    drops: changed(stored.drops, change.whenFull && Number(change.whenFull === 'drop'), 0),
+    attempts: changed(stored.attempts, change.attempts, LIMITS.groupTriesMax),
+    backoffMs: changed(stored.backoffMs, change.backoffMs, DEFAULT_BACKOFF_MS),
+    delayMs: changed(stored.delayMs, change.delayMs, 0),
   };
 }
 

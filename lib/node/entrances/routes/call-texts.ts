@@ -131,7 +131,7 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
     summary: 'Create a group',
     paragraphs: [
       'Creates a group of workers, which receives what is published from then on. Give either `match` or `channels`. The lease is 30 seconds by default.',
-      "If the group exists, the call changes only the settings that you give. It fails with `exists` if the group reads other channels. With the header `Prefer: return=minimal`, the node does not count the group's messages for the response.",
+      "If the group exists, the call replaces its settings. Those that you omit return to their defaults, except `lease`. It fails with `exists` if the group reads other channels. With the header `Prefer: return=minimal`, the node does not count the group's messages for the response.",
     ],
   },
   nextOfGroup: {

@@ -163,9 +163,9 @@ export const WHEN_FULL: Schema = described(
   'Whether a full backlog should `refuse` new messages (the default) or `drop` old ones',
 );
 export const GROUP_WAITS = {
-  'attempts?': described(COUNT, 'How often a message is tried, from 1 to 100; 5 if it was never set'),
-  'backoff?': described(NUMBER, 'The seconds before the first retry, which double up to a day; 1 if it was never set'),
-  'delay?': described(NUMBER, 'The seconds from a publish until workers get it, up to 30 days; 0 if it was never set'),
+  'attempts?': described(COUNT, 'How often a message is tried, from 1 to 100; 5 by default'),
+  'backoff?': described(NUMBER, 'The seconds before the first retry, which double up to a day; 1 by default'),
+  'delay?': described(NUMBER, 'The seconds from a publish until workers get it, up to 30 days; 0 by default'),
 };
 export const GROUP = object({
   name: TEXT,
@@ -176,6 +176,7 @@ export const GROUP = object({
   node: described(TEXT, 'The id of the node whose metrics show the lag'),
   lag: described(COUNT, 'The number of unacknowledged messages whose `delay` is over'),
   leased: described(COUNT, 'The number of messages that workers have now'),
+  delayed: described(COUNT, 'The number of messages whose `delay` is not over'),
   setAside: described(COUNT, 'The number of dead letters, which were published to `#failed:NAME`'),
 });
 export const NEXT_PAGE: Schema = { type: ['string', 'null'], description: 'The `after` for the next page' };

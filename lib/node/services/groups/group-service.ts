@@ -136,8 +136,8 @@ export class GroupService {
 
   async #info(name: string): Promise<GroupInfo> {
     const status = await this.status(name);
-    const { node, lag, leased, setAside } = status;
-    return { ...definitionOf(name, status), node, lag, leased, setAside };
+    const { node, lag, leased, delayed, setAside } = status;
+    return { ...definitionOf(name, status), node, lag, leased, delayed, setAside };
   }
 
   async #list(): Promise<GroupInfo[]> {

@@ -38,7 +38,7 @@ test('a job comes when its delay is over, and is no lag before that', (t) => {
   cluster.send('a1', { channel: 'job:a' });
   cluster.run(4_000);
   cluster.send('a2', { channel: 'job:a' });
-  t.like(cluster.status(), { lag: 0, delayMs: 10_000 });
+  t.like(cluster.status(), { lag: 0, delayed: 2, delayMs: 10_000 });
   const secondsOf = (job: string): number => {
     const batch = cluster.next(100, 25_000);
     t.deepEqual([shown(batch.items), cluster.status().lag], [[job], 1]);
@@ -67,6 +67,16 @@ test('a delay applies only to its own group, and a new one to the jobs that are 
   cluster.put({ delayMs: 10 * MINUTE }).burst('b', 10);
   t.is(cluster.workOff(), 0);
   t.is(cluster.put({ delayMs: 0 }).workOff(), 10);
+});
+
+test('a setting that a worker omits returns to its default, except the lease', (t) => {
+  const settings = { delayMs: MINUTE, attempts: 1, backoffMs: MINUTE, whenFull: 'drop', leaseMs: MINUTE } as const;
+  const cluster = new WaitingCluster(3).put(settings);
+  cluster.burst('a', 10);
+  t.like(cluster.status(), { ...settings, lag: 0, delayed: 10 });
+  cluster.put({});
+  t.like(cluster.status(), { delayMs: 0, attempts: 5, backoffMs: 1_000, whenFull: 'refuse', leaseMs: MINUTE });
+  t.is(cluster.workOff(), 10);
 });
 
 test('a job that is deleted during its delay never runs', (t) => {

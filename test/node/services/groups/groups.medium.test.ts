@@ -51,7 +51,9 @@ test('the owner of a group has its metrics, and commands show its lag', async (t
     'halod_group_set_aside_total{group="work"} 0',
   ]);
   for (const command of ['groups', 'status'])
-    t.regex((await run([command, '--node', nodes[0].url])).stdout, /^work +2 +1 +0 +\S+ +pattern order:\*$/m);
+    t.regex((await run([command, '--node', nodes[0].url])).stdout, /^work +2 +1 +- +0 +\S+ +pattern order:\*$/m);
+  await put(nodes[0], { match: 'order:*', delay: 600 });
+  t.regex((await run(['groups', '--node', nodes[0].url])).stdout, /^work +1 +1 +1 by 600 s +0 /m);
   await call(nodes[0], PATH, { method: 'DELETE' });
   t.deepEqual(await metrics(), []);
 });
