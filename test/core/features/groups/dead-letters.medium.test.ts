@@ -68,8 +68,7 @@ class FailingCluster extends PatternCluster {
 
 test('attempts and the waits between them outlast a restart and a failover', (t) => {
   const cluster = new FailingCluster(3, {}, { hasDisks: true });
-  cluster.put({ attempts: 3, whenFull: 'refuse' });
-  cluster.put({ backoffMs: 20_000 });
+  cluster.put({ attempts: 3, whenFull: 'refuse', backoffMs: 20_000 });
   cluster.burst('job:a', ['a1']);
   let batch = cluster.next();
   const waits = [() => cluster.restartAll(), () => cluster.failOver('job:a')].map((fault) => {
