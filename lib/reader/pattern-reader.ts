@@ -104,7 +104,7 @@ export class PatternReader {
   /** Removes the unread items after the first `count`. Once the application has received the others, they are read again. */
   pauseAfter(count: number): void {
     this.#isPaused = true;
-    if (this.unread.splice(count).length > 0) this.#readUpTo = this.unread.at(-1)!.position;
+    if (this.unread.splice(count).length > 0) this.#readUpTo = this.unread[count - 1]!.position;
     this.#pages = this.unread.filter(isPageEnd).length;
   }
 
@@ -159,7 +159,7 @@ export class PatternReader {
     const { unread } = this;
     const items = itemsOf(page);
     // an empty page only moves the position, so it replaces the end of the previous one
-    if (items.length === 0 && unread.length > 1 && isPageEnd(unread.at(-1)!)) unread.pop();
+    if (items.length === 0 && unread.length > 1 && isPageEnd(unread[unread.length - 1]!)) unread.pop();
     else this.#pages++;
     unread.push(...items, { position: page.position });
     this.#readUpTo = page.position;

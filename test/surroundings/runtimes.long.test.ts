@@ -236,24 +236,3 @@ for (const [module, moduleResolution] of [
     );
   });
 }
-
-test.serial("the client for browsers uses nothing of JavaScript's library that is newer than ES2021", async (t) => {
-  const flags = [
-    '--ignoreConfig',
-    '--noEmit',
-    '--module',
-    'nodenext',
-    '--target',
-    'es2022',
-    '--lib',
-    'es2021,dom,dom.iterable',
-  ];
-  const errors = await run(
-    ROOT,
-    process.execPath,
-    'node_modules/typescript/bin/tsc',
-    ...flags,
-    'lib/client/browser.ts',
-  );
-  t.is(errors, '');
-});

@@ -142,7 +142,8 @@ export class PublishSender {
         if (publish.follows) {
           // a chain ends with its frame, and the rest waits for the answer
           const draft = queue.mayChain && drafts.get(conn.id);
-          if (!draft || draft.publishes.at(-1) !== queue.window[i - 1] || !fits(publish, draft)) break;
+          if (!draft || draft.publishes[draft.publishes.length - 1] !== queue.window[i - 1] || !fits(publish, draft))
+            break;
         }
         isHeldBack = room <= 0 && publish.pacedChars > 0;
         if (isHeldBack) break;
