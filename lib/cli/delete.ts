@@ -13,6 +13,8 @@ export async function runDelete(
   const answer = await call<object>(options, pathOf('history', channel, id, options.as), undefined, {
     method: 'DELETE',
   });
-  if (options.json) printJson(answer);
-  else printLine(`${id === undefined ? 'the history' : `message ${escaped(id)}`} of ${escaped(channel)} is deleted`);
+  if (options.json) return printJson(answer);
+  const what = id === undefined ? 'the history' : `message ${escaped(id)}`;
+  const condition = options.as === undefined ? '' : ` if ${escaped(options.as)} sent it`;
+  printLine(`${what} of ${escaped(channel)} is deleted${condition}`);
 }

@@ -14,6 +14,17 @@ test('delete acts on a channel named . and on no other', async (t) => {
   t.deepEqual([await idsOf('.'), await idsOf('other')], [['..'], ['..', 'other']]);
 });
 
+test("delete --as leaves another sender's message with that id", async (t) => {
+  const node = await startNode(t);
+  for (const as of ['ann', 'a&b']) await node.publish('room', 1, { id: 'm', as });
+  const result = await run(['delete', 'room', 'm', '--as', 'a&b', '--node', node.url]);
+  t.like(result, { code: 0, stdout: 'message m of room is deleted if a&b sent it\n' });
+  t.deepEqual(
+    (await node.history('room')).messages.map(({ user }) => user),
+    ['ann'],
+  );
+});
+
 test('lines of an open pipe are sent at once, and subscribe prints them as they were written', async (t) => {
   const node = await startNode(t);
   const lines = ['{"id":1234567890123456789}', '"Zürich \u202e"', ...Array<string>(200).fill(`"${'x'.repeat(6_000)}"`)];
