@@ -160,7 +160,8 @@ async function startNode(all: CreateNodeOptions, sharing?: Sharing): Promise<Nod
       onWorker: sharing?.onWorker,
       awaitsStart: () => awaitsStart,
       onUnhandledFailure: (error) => {
-        if (error instanceof OptionError || (!hasStarted && !awaitsStart)) exitWith(error);
+        // a start that the app awaits rejects instead
+        if (hasStarted ? error instanceof OptionError : !awaitsStart) exitWith(error);
       },
       failover: relaysByDefault ? { usesCookies } : undefined,
       takeShutDown: (taken) => {

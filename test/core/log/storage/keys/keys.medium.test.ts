@@ -214,6 +214,7 @@ test('among many keys, a deletion finds the one with its id, unless that was set
   for (const i of [20, 21, 22]) send(3, 'id7', undefined, { key: `k${i}`, user: `user${i}` });
   for (const i of [22, 30, 31, 32]) send(4, `again${i}`, undefined, { key: `k${i}` });
   cluster.run(1_000);
+  for (const user of ['user20', 'user21', 'user22']) send('id7', undefined, 'deletion', { user });
   for (const id of ['id7', 'id8', 'id1400']) send(id, undefined, 'deletion');
   cluster.run(1_000);
   const state = cluster.state();
