@@ -9,7 +9,7 @@ import type { Consumer } from '../../reader/consumer.js';
 import type { AdminAct } from '../access/logs/admin-log.js';
 import type { DataChoice } from '../disk/data-choice.js';
 import type { Identity } from '../peers/identity.js';
-import type { SeedRefusal } from '../peers/links/link-warnings.js';
+import type { SeedRefusal } from '../peers/links/seed-refusal.js';
 import type { ShutDown } from './shutdown/handle-signals.js';
 
 export type CreateCore = (options: NodeOptions, identity: Identity, url: string, ports: NodePorts) => Core;

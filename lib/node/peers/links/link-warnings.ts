@@ -12,6 +12,7 @@ import { isOtherRelease } from '../../../wire/peer/handshake.js';
 import { isForeignAddress } from '../../process/net/listen-url.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import type { LinkEnd, PeerLink } from './link.js';
+import type { SeedRefusal } from './seed-refusal.js';
 
 export const SHARED_IDENTITY_ADVICE =
   'if --data or --key-file was copied, stop the copy, and give it an empty data directory and a key of its own';
@@ -28,13 +29,6 @@ const ACCEPTANCE_WAIT_MS = 10_000;
 /** The wait is shorter if no seed is unreachable, or if `bootstrap` would soon make this node a cluster of its own. */
 const SHORT_ACCEPTANCE_WAIT_MS = 1_500;
 const URLS_SHOWN_MAX = 5;
-
-/** A seed has refused this node for a reason that retrying would not change, and no node has accepted it. */
-export interface SeedRefusal {
-  readonly seed: string;
-  readonly code: 'secret' | 'differs';
-  readonly text: string;
-}
 
 export interface LinkWarningsPorts {
   core(): Pick<Core, 'state' | 'membership' | 'channels'>;
