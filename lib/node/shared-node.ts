@@ -124,8 +124,8 @@ function start(path: string, { port, ...options }: CreateNodeOptions, forget: ()
 }
 
 /**
- * After an edit, a development server runs `consume` again, and the earlier worker would keep running the old code. A call
- * of `sharedNode` is no sign of that, because a framework may reload only the worker's module, or only the node's.
+ * After an edit, a development server runs `consume` again, and the earlier worker would keep running the old code.
+ * `sharedNode` cannot detect this itself, because a framework may reload the worker's module without the node's, or vice versa.
  */
 function replacingWorkers(): (group: string, worker: Consumer) => void {
   const latest = new Map<string, Consumer>();

@@ -64,7 +64,7 @@ export class Feed {
   #idSeed = 0;
   /** Part of the hash of keyed messages. After a gap the owner may reuse their ids, and readers need the new values. */
   #gapCount = 0;
-  /** The id of the message that ended the channel; null if the channel has not ended. */
+  /** The targets whose deletion removes the message that ended the channel; null if the channel has not ended. */
   #end: readonly DeletionTarget[] | null = null;
   #cursor = EMPTY_CURSOR;
   /** Invariant: each reader is either here or in `liveReaders`, and this is null instead of empty. */

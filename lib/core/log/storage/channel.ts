@@ -99,7 +99,7 @@ export class Channel {
   #duplicates = 0;
   #edits = 0;
   #chunks = 0;
-  /** Of the deletions that are held, the newest for each id; null if there are none. */
+  /** Of the deletions that are held, the newest for each target; null if there are none. */
   #deletions: Map<Deletion['target'], Deletion> | null = null;
   #ids: IdIndex | null = null;
   #clearedStamp = 0;
@@ -266,7 +266,7 @@ export class Channel {
     return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
   }
 
-  /** The number of message ids that the channel's stored deletions refer to. */
+  /** The number of targets that the channel's stored deletions refer to. */
   get deletedIds(): number {
     return this.#deletions?.size ?? 0;
   }
