@@ -1,5 +1,8 @@
 /** `import { createNode } from 'halod'`: a node inside your own server. */
 
+// TypeScript loads the types of Node.js only if a file or the app's `types` asks for them
+/// <reference types="node" preserve="true" />
+
 export { EXPLAINED_ERRORS as ERRORS } from './base/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from './base/errors.js';
 // re-exported from the client's entry, because `declare module 'halod/client'` compiles only if that entry's types are loaded
