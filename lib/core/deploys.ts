@@ -65,7 +65,15 @@ export class Deploys {
 
   /** A deploy is under way, and this node was the app's single instance before it. */
   get isSingleOldInstance(): boolean {
-    return this.#ranAlone && this.#hasSuccessor;
+    return this.#ranAlone && this.#hasSuccessor && !this.#mayHaveScaledUp;
+  }
+
+  /** Without a new label, two more nodes that have not been seen to end may be a cluster of three that is meant to stay. */
+  get #mayHaveScaledUp(): boolean {
+    const { self, membership } = this.#parts;
+    const mayServe = (member: Member): boolean =>
+      member.state !== 'left' && member.record.state === 'alive' && !this.#isSeenToEnd(member);
+    return membership.members().filter((m) => m.id !== self && this.#isInOwnDeployment(m) && mayServe(m)).length >= 2;
   }
 
   /** The members that were forgotten after this time although this node has not seen them end, and that have not returned. */

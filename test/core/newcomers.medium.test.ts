@@ -103,7 +103,8 @@ for (const count of [1, 2])
   for (const ending of ['kill', 'vanish'] as const)
     test(`${count} nodes outlive a failed deploy (${ending}) that began before their predecessors had gone`, (t) => {
       const { cluster, old } = clusterOf(count);
-      const [running, failing] = [add(cluster, count), add(cluster, 3)];
+      // a single instance takes several silent newcomers for a scale-up
+      const [running, failing] = [add(cluster, count), add(cluster, count === 1 && ending === 'vanish' ? 1 : 3)];
       for (const node of old) cluster.kill(node);
       cluster.run(5_000);
       t.is(publishAll(cluster, running[0]!), CHANNELS.length);
@@ -113,6 +114,33 @@ for (const count of [1, 2])
       t.is(publishAll(cluster, running[0]!), CHANNELS.length);
       t.is(counted(running[0]!), count);
     });
+
+for (const count of [2, 4])
+  for (const position of [0, 1, count])
+    test(`node ${position + 1} refuses publishes if it is cut off just after a scale-up from 1 to ${count + 1}`, (t) => {
+      const { cluster, old } = clusterOf(1);
+      const nodes = [...old, ...add(cluster, count)];
+      const [isolated] = nodes.splice(position, 1) as [TestNode];
+      // to the isolated node, a silent partition looks the same
+      for (const node of nodes) cluster.vanish(node);
+      for (let round = 0; round < 3; round++) {
+        cluster.run(20_000);
+        t.deepEqual([publishAll(cluster, isolated), counted(isolated)], [0, count + 1]);
+      }
+    });
+
+for (const count of [1, 3])
+  test(`a deploy of ${count} nodes heals a single instance whose two newcomers have vanished`, (t) => {
+    const { cluster, old } = clusterOf(1);
+    for (const node of add(cluster, 2)) cluster.vanish(node);
+    cluster.run(60_000);
+    t.is(publishAll(cluster, old[0]!), 0);
+    const fresh = add(cluster, count);
+    cluster.kill(old[0]!);
+    cluster.run(15_000);
+    t.deepEqual([publishAll(cluster, fresh[0]!), counted(fresh[0]!)], [CHANNELS.length, count]);
+    t.deepEqual(lacking(fresh, 2), []);
+  });
 
 test('a scale-up moves only the share of the new node, which then leaves the path of other commits', (t) => {
   const { cluster, old } = clusterOf(3);
