@@ -169,6 +169,11 @@ export class JudgedUsers {
     this.#callers.history.damagedAt.push(performance.now());
   }
 
+  /** A backup has just been restored into one node, while the others kept running. */
+  onMerge(): void {
+    this.#callers.history.mergedAt.push(performance.now());
+  }
+
   /** Stops the operations, reads everything at every node, and judges. */
   async finish(): Promise<TortureOutcome> {
     const { cluster, directory } = this.#testbed;

@@ -236,6 +236,7 @@ export class StorageFaults {
     await this.#killAndRestart([node], async () => {
       this.#diskOf(node).empty();
       await this.#restoreInto(node);
+      this.#users.onMerge();
     });
     return `restore into the emptied ${node.name}`;
   }

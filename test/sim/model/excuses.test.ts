@@ -87,6 +87,12 @@ const CASES: Readonly<Record<Excuse, Case>> = {
     change: ({ damagedAt }) => damagedAt.push(FAULT_AT),
     allows: ['reader-got-gap'],
   },
+  'gap-for-merged-backup': {
+    outages: [{ kind: 'down', nodes: ['a'] }],
+    gap: { to: ['group'], reason: 'lost', isOfAll: true },
+    change: ({ mergedAt }) => mergedAt.push(FAULT_AT),
+    allows: [],
+  },
   'gap-for-partition': {
     outages: [TWO_NODES],
     gap: { to: BUT_GROUP, reason: 'unknown' },

@@ -9,6 +9,7 @@ export type GapExcuse =
   | 'gap-for-full-memory'
   | 'gap-for-rollback'
   | 'gap-for-damage'
+  | 'gap-for-merged-backup'
   | 'gap-for-partition'
   | 'gap-for-long-outage'
   | 'gap-for-absent-holders'

@@ -25,6 +25,7 @@ interface Facts {
   readonly readings: readonly ReaderRecord[];
   readonly rollbacks: readonly Rollback[];
   readonly damagedAt: readonly number[];
+  readonly mergedAt: readonly number[];
   readonly clockSteps: UserHistory['clockSteps'];
   readonly timeline: Timeline;
   readonly work: GroupWork;
@@ -74,7 +75,7 @@ export class GapRules {
 
   /** `since`: when the reader was last known to be up to date. */
   #causesOf(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent, since: number): ExcuseConditions<GapExcuse> {
-    const { channels, rollbacks, damagedAt, timeline } = this.#facts;
+    const { channels, rollbacks, damagedAt, mergedAt, timeline } = this.#facts;
     // a group waits for the jobs of absent nodes, so no partition, outage or deploy causes a gap for it
     const isGroup = reading.by === 'group';
     if (isGroup && isCreatedAgain(gap))
@@ -99,6 +100,7 @@ export class GapRules {
     if (gap.isOfAll)
       return {
         ...ofEveryGap,
+        'gap-for-merged-backup': () => isGroup && gap.reason === 'lost' && mergedAt.some(isNews),
         'gap-for-kill-in-deploy': () => !isGroup && timeline.hasKilledInDeploy('acks', since, gap.at),
         'gap-for-stray-write': () => channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w))),
         'gap-for-owed-gap': () => this.#mayReplaceOwedGap(reading, gap, since),

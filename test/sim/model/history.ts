@@ -209,6 +209,8 @@ export class UserHistory {
   readonly rollbacks: Rollback[] = [];
   /** When a journal was damaged while `acks` nodes were down. That allows a gap, but no loss. */
   readonly damagedAt: number[] = [];
+  /** When a backup was restored into a node whose cluster kept running. That allows a gap for groups, but no loss. */
+  readonly mergedAt: number[] = [];
   /** When wall clocks were put forward, or back if `ms` is negative. */
   readonly clockSteps: { readonly at: number; readonly ms: number }[] = [];
   readonly errors: ClientError[] = [];

@@ -74,6 +74,7 @@ class Judge {
       readings,
       rollbacks,
       damagedAt: history.damagedAt,
+      mergedAt: history.mergedAt,
       clockSteps: history.clockSteps,
       timeline: this.#timeline,
       work: this.#work,
