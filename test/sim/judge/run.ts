@@ -116,7 +116,7 @@ class JudgeRun {
     this.#world = world;
     this.#platform = new HostingPlatform(world, this.#members, firstSpareHost, {
       onStop: (count, noticeMs) => this.#onStopInDeploy({ killed: noticeMs < DRAIN_MS ? count : 0 }),
-      onVanish: (count) => this.#onStopInDeploy({ killed: count, hasVanished: true }),
+      onVanish: (count) => this.#onVanishInDeploy(count),
       cutOff: (hosts, forMs) => this.#cutOffInDeploy(hosts, forMs),
     });
     this.#callers = new Callers({
@@ -302,9 +302,17 @@ class JudgeRun {
     this.#platform.deploy(deploy, () => this.#end(whole));
   }
 
-  #onStopInDeploy(how: Pick<Outage, 'killed' | 'hasVanished'>): () => void {
+  #onStopInDeploy(how: Pick<Outage, 'killed' | 'hasVanished'>, isOver?: (core: Core) => boolean): () => void {
     const stop = Object.assign(this.#begin('unsettled', [], 'deploy'), how);
-    return () => this.#end(stop);
+    return () => this.#end(stop, isOver);
+  }
+
+  /** docs/hosts.md: a single instance that misses several new nodes without a label waits for the next deploy. */
+  #onVanishInDeploy(count: number): () => void {
+    const mayWait = this.#scenario.profile === 'unlabelled' && this.#members.length === 1 && count > 1;
+    const hasNoMissing = ({ membership }: Core): boolean =>
+      membership.members().every(({ state }) => state !== 'suspect' && state !== 'failed');
+    return this.#onStopInDeploy({ killed: count, hasVanished: true }, mayWait ? hasNoMissing : undefined);
   }
 
   #cutOffInDeploy(hosts: readonly number[], forMs: number): () => boolean {
@@ -402,8 +410,8 @@ class JudgeRun {
     );
   }
 
-  /** The outage ends as soon as all running nodes have one table, in which exactly they are alive. */
-  #end(outage: Outage): void {
+  /** The outage ends as soon as all running nodes have one table, in which exactly they are alive, and `isOver` holds for each. */
+  #end(outage: Outage, isOver = (_: Core): boolean => true): void {
     outage.to = NEVER;
     this.#world.at(this.#world.now + POLL_MS, () => {
       const cores = this.#cores;
@@ -412,12 +420,12 @@ class JudgeRun {
         .sort()
         .join();
       const agrees = (core: Core): boolean => {
-        if (core.state !== 'serving') return false;
+        if (core.state !== 'serving' || !isOver(core)) return false;
         const { iteration, nodes } = core.cluster();
         const alive = nodes.filter(({ state }) => state === 'alive').map(({ id }) => id);
         return iteration === cores[0]!.cluster().iteration && alive.sort().join() === ids;
       };
-      if (cores.length === 0 || !cores.every(agrees)) return this.#end(outage);
+      if (cores.length === 0 || !cores.every(agrees)) return this.#end(outage, isOver);
       outage.to = this.#time;
       if (isAway(outage)) this.#probeAfter(outage);
     });
