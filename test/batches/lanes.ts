@@ -38,12 +38,12 @@ const EXTENDED = [
   /^bench\/|^sim\/(?:checkers|edited|growth|mutants|world)/,
   // its animation is drawn without a GPU, and leaves too little CPU time for the tests beside it
   /^console\/demo/,
-  /^sim\/(?:small-slices|month|presence|(?:delivery|ownership)\/sweep)/,
+  /^sim\/(?:small-slices|month|presence|(?:delivery|ownership)\/sweep|delivery\/scenarios)/,
   /^(?:fairness|fuzz|replay)\/|\/scaler\.|^adapters\/socket-io-churn/,
-  /^surroundings\/(?:all-launchers|browsers|frameworks|oldest|runtimes)/,
+  /^surroundings\/(?:all-launchers|browsers|frameworks|oldest|runtimes)|^examples\/frameworks/,
   /^connectors\/(?:kafka|postgres|redis)/,
   /^node\/entrances\/(?:sockets|protocols\/centrifugo)\/|^cli\/workers/,
-  /^process\/(?:descriptors|full-node|membership)/,
+  /^process\/(?:descriptors|full-node|membership)|^node\/small-heap/,
   /^tutorial\/git-url|^package\/managers/,
   /^adapters\/ai\/like-the-sdk|^cli\/(?:as-windows|garbage-collector)/,
 ];
