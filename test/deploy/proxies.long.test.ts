@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { freePort } from '../../bench/harness/servers.js';
 import { readChannel } from '../compat/stored.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { call, post, startCluster, TestSocket, TestStream, until } from '../node/running.js';
@@ -35,6 +36,14 @@ for (const proxy of [NGINX, CADDY, NGINX_FOR_APPS]) {
     },
   );
 }
+
+testsThatNeed(findProgram('caddy'), 'install caddy')('a page of another origin can see a 502 of Caddy', async (t) => {
+  const site = await startProxy(t, CADDY, [{ url: `http://127.0.0.1:${await freePort()}` }]);
+  const origin = 'https://app.example';
+  const { status, headers } = await fetch(`${site.url}/v1/publish`, { method: 'POST', headers: { origin } });
+  const allowed = ['origin', 'credentials'].map((name) => headers.get(`access-control-allow-${name}`));
+  t.deepEqual([status, ...allowed], [502, origin, 'true']);
+});
 
 for (const proxy of [NGINX, CADDY]) {
   const testIfInstalled = testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`);
