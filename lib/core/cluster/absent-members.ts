@@ -10,7 +10,7 @@ import { NOT_URGENT, type Timers } from '../runtime/timers.js';
 import type { Membership } from './membership/membership.js';
 import type { MemberMemory } from './membership/memory.js';
 import { hasSuccessor } from './membership/successor.js';
-import type { MemberState } from './membership/types.js';
+import type { Member, MemberState } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
 
 const REVIEW_INTERVAL_MS = 1_000;
@@ -34,7 +34,10 @@ interface Absence {
   hasEnded: boolean;
   /** Its link closed while it still answered. */
   readonly hasHungUp: boolean;
-  /** It fell silent as the other node of a pair. It may have found new peers too, so new nodes on this side prove nothing. */
+  /**
+   * When it fell silent, neither side had enough nodes to stop the other, as in a pair. It may have found new or returning peers
+   * too, so those on this side prove nothing.
+   */
   isOtherHalf: boolean;
   /**
    * It fell silent along with enough others to form a side. If those return, it may find new peers, and its side may have repaired
@@ -64,6 +67,8 @@ export class AbsentMembers {
   readonly #areAbsencesRepaired: boolean;
   readonly #leaseMs: number;
   readonly #absences = new Map<NodeId, Absence>();
+  /** When members came back without joining again. Those that this node can no longer reach may not know of that. */
+  readonly #returnedAt = new Map<NodeId, number>();
   /** When the latest series of suspicions and failures began. A pause or a member's return ends a series. */
   #seriesBeganAt = 0;
   #hasWarned = false;
@@ -123,6 +128,8 @@ export class AbsentMembers {
     const hasRestarted = to === 'joining' && from !== undefined && record.generation !== earlier?.record.generation;
     const isReturning = earlier !== undefined && earlier.state !== 'suspect' && to !== 'left';
     const { deploys, membership, memberMemory, network } = this.#parts;
+    if (to === 'alive' && (from === 'failed' || from === undefined) && membership.self.state !== 'joining')
+      this.#returnedAt.set(id, now);
     // after a restart of all nodes, this process has only seen the others joining, but they have their values
     const isRejoining = memberMemory.isRejoining(record);
     if (!isSilent && !hasRestarted && !isReturning && !isRejoining) return void this.#absences.delete(id);
@@ -144,13 +151,19 @@ export class AbsentMembers {
     };
     this.#absences.set(id, absence);
     if (isSilent && absence.hasJoined && membership.self.state !== 'joining')
-      absence.isOtherHalf ||= this.#presentCount === 1 && this.#holders.length === 1;
+      absence.isOtherHalf ||= this.#areSidesTooSmall;
     if (to === 'failed') this.#markOtherSide();
   }
 
+  /** The silent members are too few to stop this side, and at least as many as they will miss on it. */
+  get #areSidesTooSmall(): boolean {
+    const silent = this.#silentHolders.length;
+    const missed = this.#present.filter(({ id }) => !this.#returnedAt.has(id)).length;
+    return silent >= missed && silent < this.#holdersMin;
+  }
+
   #markOtherSide(): void {
-    const isSilent = ({ state }: Absence): boolean => state === 'suspect' || state === 'failed';
-    const side = this.#holders.filter((absence) => isSilent(absence) && this.#mayBeRunning(absence));
+    const side = this.#silentHolders.filter((absence) => this.#mayBeRunning(absence));
     if (side.length >= this.#holdersMin) for (const absence of side) absence.wasInOtherSide = true;
   }
 
@@ -172,6 +185,8 @@ export class AbsentMembers {
   #review(now: number): void {
     for (const [id, absence] of this.#absences) if (this.#isOver(absence, now)) this.#absences.delete(id);
     if (this.#absences.size === 0) this.#hasWarned = false;
+    for (const [id, at] of this.#returnedAt)
+      if (now - at > PASSING_LEASES_MAX * this.#leaseMs) this.#returnedAt.delete(id);
   }
 
   #isOver(absence: Absence, now: number): boolean {
@@ -189,7 +204,7 @@ export class AbsentMembers {
     // The old and the new nodes of a deploy may forget each other in a partition. The old ones then leave the claims to the new
     // ones, which grant them if they have seen their links close, or outnumber a single old node.
     if (record.generation < membership.self.generation || !this.#mayBeRunning(absence)) return true;
-    const mayHaveMajority = this.#presentCount === 1 && this.#absences.size > 1;
+    const mayHaveMajority = this.#present.length === 1 && this.#absences.size > 1;
     return !(absence.hasHungUp || mayHaveMajority) || !this.#isInDoubt;
   }
 
@@ -200,7 +215,7 @@ export class AbsentMembers {
     if (holders.length >= this.#holdersMin || holders.some((absence) => absence.mayHaveStoppedLast)) return true;
     if (holders.some((one) => (one.isOtherHalf || one.precedesJoin) && this.#mayBeRunning(one))) return true;
     // by the same rule, another side refuses claims if it misses this many nodes
-    const present = this.#presentCount;
+    const present = this.#present.length;
     if (present >= this.#holdersMin) return false;
     // nodes that were joining may have finished on the other side, but they grant no claims unless they are the majority
     const rivals = absences.filter((absence) => this.#mayBeRunning(absence));
@@ -211,14 +226,18 @@ export class AbsentMembers {
     return [...this.#absences.values()].filter(({ hasJoined }) => hasJoined);
   }
 
+  get #silentHolders(): Absence[] {
+    return this.#holders.filter(({ state }) => state === 'suspect' || state === 'failed');
+  }
+
   /** A node that drains is about to end, and leaves the claims to one that stays. */
   #mayBeRunning({ record, hasEnded }: Absence): boolean {
     return !hasEnded && (record.state !== 'draining' || this.#parts.membership.self.state === 'draining');
   }
 
   /** The members on this side, including this node. */
-  get #presentCount(): number {
+  get #present(): Member[] {
     const members = this.#parts.membership.members();
-    return members.filter(({ id, state }) => (state === 'alive' || state === 'draining') && !this.has(id)).length;
+    return members.filter(({ id, state }) => (state === 'alive' || state === 'draining') && !this.has(id));
   }
 }

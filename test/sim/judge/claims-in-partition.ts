@@ -26,3 +26,20 @@ export function claimsInPartition(nodes: number, acks: number, jumpMs: number): 
     rests: false,
   };
 }
+
+/** Two of four nodes are cut off one after the other. As they return, the other two are parted, and each gets one of them. */
+export function claimsAfterReturns(earlierMs: number): JudgeScenario {
+  const channels = Array.from({ length: 16 }, (_, i) => `room:${i}`);
+  const claims = channels.flatMap((name) => [2, 3].map((node) => ({ ...CLAIM, channel: name, node })));
+  return {
+    ...claimsInPartition(4, 2, 0),
+    channels,
+    faults: [
+      { at: 3_500, kind: 'cut', nodes: [0], forMs: 14_500, how: 'silent' },
+      { at: 10_000, kind: 'cut', nodes: [1], forMs: 8_000, how: 'silent' },
+      { at: 18_000 - earlierMs, kind: 'cut', nodes: [0, 3], forMs: 12_000, how: 'silent' },
+      ...claims.map((claim, number) => ({ ...claim, number, id: `${number}` })),
+    ],
+    endsAt: 33_000,
+  };
+}
