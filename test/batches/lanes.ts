@@ -38,7 +38,7 @@ const EXTENDED = [
   /^bench\/|^sim\/(?:checkers|edited|growth|mutants|world)/,
   // its animation is drawn without a GPU, and leaves too little CPU time for the tests beside it
   /^console\/demo/,
-  /^sim\/(?:small-slices|month|presence|(?:delivery|ownership)\/sweep|delivery\/scenarios)/,
+  /^sim\/(?:judge\/judge|small-slices|month|presence|(?:delivery|ownership)\/sweep|delivery\/scenarios)/,
   /^(?:fairness|fuzz|replay)\/|\/scaler\.|^adapters\/socket-io-churn/,
   /^surroundings\/(?:all-launchers|browsers|frameworks|oldest|runtimes)|^examples\/frameworks/,
   /^connectors\/(?:kafka|postgres|redis)/,
