@@ -35,15 +35,19 @@ for (const proxy of [NGINX, CADDY, NGINX_FOR_APPS]) {
       t.is((await fetch(`${site.url}/events`, { headers: { accept: 'text/event-stream' } })).status, 200);
     },
   );
-}
 
-testsThatNeed(findProgram('caddy'), 'install caddy')('a page of another origin can see a 502 of Caddy', async (t) => {
-  const site = await startProxy(t, CADDY, [{ url: `http://127.0.0.1:${await freePort()}` }]);
-  const origin = 'https://app.example';
-  const { status, headers } = await fetch(`${site.url}/v1/publish`, { method: 'POST', headers: { origin } });
-  const allowed = ['origin', 'credentials'].map((name) => headers.get(`access-control-allow-${name}`));
-  t.deepEqual([status, ...allowed], [502, origin, 'true']);
-});
+  testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`)(
+    `a page of another origin can see the 502 of ${proxy.fileName}`,
+    async (t) => {
+      const site = await startProxy(t, proxy, [{ url: `http://127.0.0.1:${await freePort()}` }]);
+      const url = `${site.url}${proxy === NGINX_FOR_APPS ? '/halod' : ''}/v1/publish`;
+      const origin = 'https://app.example';
+      const { status, headers } = await fetch(url, { method: 'POST', headers: { origin } });
+      const allowed = ['origin', 'credentials'].map((name) => headers.get(`access-control-allow-${name}`));
+      t.deepEqual([status, ...allowed], [502, origin, 'true']);
+    },
+  );
+}
 
 for (const proxy of [NGINX, CADDY]) {
   const testIfInstalled = testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`);
