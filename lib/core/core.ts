@@ -114,6 +114,7 @@ export class Core {
         this.#sharedIteration === this.placement.table.iteration && this.placement.listsAsLive(this.id),
       onTransition: (id, from, to, record, because) => {
         ports.onEvent({ type: 'member', id, url: record.url, from, to, because });
+        if (from === 'joining' && to === 'alive') parts.absentMembers.onJoined(id);
         if (id === this.id) return;
         parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
         parts.absentMembers.onTransition(record, from, to, parts.slices.now);

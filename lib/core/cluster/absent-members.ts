@@ -12,6 +12,7 @@ import type { MemberMemory } from './membership/memory.js';
 import { hasSuccessor } from './membership/successor.js';
 import type { Member, MemberState } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
+import { RecentArrivals } from './recent-arrivals.js';
 
 const REVIEW_INTERVAL_MS = 1_000;
 /** A suspicion that other nodes confirm ends after 1.33 lease periods, and a deploy then forgets the nodes that it has killed. */
@@ -67,8 +68,7 @@ export class AbsentMembers {
   readonly #areAbsencesRepaired: boolean;
   readonly #leaseMs: number;
   readonly #absences = new Map<NodeId, Absence>();
-  /** When members came back without joining again. Those that this node can no longer reach may not know of that. */
-  readonly #returnedAt = new Map<NodeId, number>();
+  readonly #arrivals: RecentArrivals;
   /** When the latest series of suspicions and failures began. A pause or a member's return ends a series. */
   #seriesBeganAt = 0;
   #hasWarned = false;
@@ -78,6 +78,7 @@ export class AbsentMembers {
     this.#holdersMin = Math.max(2, acks);
     this.#areAbsencesRepaired = acks > 1;
     this.#leaseMs = leaseMs;
+    this.#arrivals = new RecentArrivals(parts.membership, parts.timers.stalls, leaseMs);
     parts.timers.every(REVIEW_INTERVAL_MS, (now) => this.#review(now), NOT_URGENT);
   }
 
@@ -128,8 +129,10 @@ export class AbsentMembers {
     const hasRestarted = to === 'joining' && from !== undefined && record.generation !== earlier?.record.generation;
     const isReturning = earlier !== undefined && earlier.state !== 'suspect' && to !== 'left';
     const { deploys, membership, memberMemory, network } = this.#parts;
-    if (to === 'alive' && (from === 'failed' || from === undefined) && membership.self.state !== 'joining')
-      this.#returnedAt.set(id, now);
+    // after a long suspicion, it is this node that may have been away
+    const wasAway =
+      from === 'suspect' ? now - (earlier?.changedAt ?? now) >= this.#leaseMs : from === 'failed' || !from;
+    if (to === 'alive' && wasAway && membership.self.state !== 'joining') this.#arrivals.onReturned(id);
     // after a restart of all nodes, this process has only seen the others joining, but they have their values
     const isRejoining = memberMemory.isRejoining(record);
     if (!isSilent && !hasRestarted && !isReturning && !isRejoining) return void this.#absences.delete(id);
@@ -155,10 +158,15 @@ export class AbsentMembers {
     if (to === 'failed') this.#markOtherSide();
   }
 
+  /** A member has finished joining. It may be this node. */
+  onJoined(id: NodeId): void {
+    this.#arrivals.onJoined(id);
+  }
+
   /** The silent members are too few to stop this side, and at least as many as they will miss on it. */
   get #areSidesTooSmall(): boolean {
     const silent = this.#silentHolders.length;
-    const missed = this.#present.filter(({ id }) => !this.#returnedAt.has(id)).length;
+    const missed = this.#arrivals.withoutRecent(this.#present).length;
     return silent >= missed && silent < this.#holdersMin;
   }
 
@@ -185,8 +193,7 @@ export class AbsentMembers {
   #review(now: number): void {
     for (const [id, absence] of this.#absences) if (this.#isOver(absence, now)) this.#absences.delete(id);
     if (this.#absences.size === 0) this.#hasWarned = false;
-    for (const [id, at] of this.#returnedAt)
-      if (now - at > PASSING_LEASES_MAX * this.#leaseMs) this.#returnedAt.delete(id);
+    if (![...this.#absences.values()].some(({ state }) => state === 'suspect')) this.#arrivals.dropKnown();
   }
 
   #isOver(absence: Absence, now: number): boolean {

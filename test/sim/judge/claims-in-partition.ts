@@ -27,19 +27,37 @@ export function claimsInPartition(nodes: number, acks: number, jumpMs: number): 
   };
 }
 
-/** Two of four nodes are cut off one after the other. As they return, the other two are parted, and each gets one of them. */
-export function claimsAfterReturns(earlierMs: number): JudgeScenario {
+const PAIR_SPLITS_AT = 18_000;
+
+/** Callers at both of these nodes claim a key in each of 16 channels, long after the `faults` have parted them. */
+function claimsAtBoth(pair: readonly number[], nodes: number, faults: readonly Step[]): JudgeScenario {
   const channels = Array.from({ length: 16 }, (_, i) => `room:${i}`);
-  const claims = channels.flatMap((name) => [2, 3].map((node) => ({ ...CLAIM, channel: name, node })));
+  const claims = channels.flatMap((name) => pair.map((node) => ({ ...CLAIM, at: 36_000, channel: name, node })));
   return {
-    ...claimsInPartition(4, 2, 0),
+    ...claimsInPartition(nodes, 2, 0),
     channels,
-    faults: [
-      { at: 3_500, kind: 'cut', nodes: [0], forMs: 14_500, how: 'silent' },
-      { at: 10_000, kind: 'cut', nodes: [1], forMs: 8_000, how: 'silent' },
-      { at: 18_000 - earlierMs, kind: 'cut', nodes: [0, 3], forMs: 12_000, how: 'silent' },
-      ...claims.map((claim, number) => ({ ...claim, number, id: `${number}` })),
-    ],
-    endsAt: 33_000,
+    faults: [...faults, ...claims.map((claim, number) => ({ ...claim, number, id: `${number}` }))],
+    endsAt: 46_000,
   };
+}
+
+/**
+ * Two of four nodes are cut off one after the other. As they return, the other two are parted, and each gets one of them. The
+ * `stalled` nodes notice that late.
+ */
+export function claimsAfterReturns(earlierMs: number, stalled: readonly number[]): JudgeScenario {
+  return claimsAtBoth([2, 3], 4, [
+    { at: 3_500, kind: 'cut', nodes: [0], forMs: PAIR_SPLITS_AT - 3_500, how: 'silent' },
+    { at: 10_000, kind: 'cut', nodes: [1], forMs: PAIR_SPLITS_AT - 10_000, how: 'silent' },
+    { at: PAIR_SPLITS_AT - earlierMs, kind: 'cut', nodes: [0, 3], forMs: 24_000, how: 'silent' },
+    ...stalled.map((node): Step => ({ at: PAIR_SPLITS_AT + 100, kind: 'stall', nodes: [node], forMs: 4_000 })),
+  ]);
+}
+
+/** Two nodes begin to join a pair `earlierMs` before it splits, and each half gets one of them. */
+export function claimsAfterJoins(earlierMs: number): JudgeScenario {
+  return claimsAtBoth([0, 1], 2, [
+    { at: PAIR_SPLITS_AT - earlierMs, kind: 'grow', nodes: [2, 3] },
+    { at: PAIR_SPLITS_AT, kind: 'cut', nodes: [0, 2], forMs: 24_000, how: 'silent' },
+  ]);
 }

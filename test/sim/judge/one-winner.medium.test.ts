@@ -1,7 +1,8 @@
 import test from 'ava';
-import { claimsAfterReturns, claimsInPartition } from './claims-in-partition.js';
+import { claimsAfterJoins, claimsAfterReturns, claimsInPartition } from './claims-in-partition.js';
 import { runJudge } from './run.js';
 import { makeJudgeScenario } from './scenario.js';
+import type { JudgeScenario } from './steps.js';
 
 const CASES: [nodes: number, acks: number, jumpMs: number, winners: number][] = [
   [4, 2, 0, 0],
@@ -20,13 +21,27 @@ for (const [nodes, acks, jumpMs, winners] of CASES) {
   });
 }
 
-for (const earlierMs of [0, 150])
-  test(`a pair that splits ${earlierMs} ms before each half gets a repaired node back has one winner at most`, (t) => {
-    const { history, violations } = runJudge(claimsAfterReturns(earlierMs));
-    t.true(history.writes.filter(({ outcome }) => outcome === 'stored').length <= 16);
-    t.deepEqual(violations, []);
-  });
+const refusesAllClaims = test.macro((t, scenario: JudgeScenario) => {
+  const { history, violations } = runJudge(scenario);
+  t.is(history.writes.filter(({ outcome }) => outcome !== 'stored').length, 32);
+  t.deepEqual(violations, []);
+});
 
-test('with acks 3, a side grants no claims with a joiner while a repaired node returns to the other side', (t) => {
+for (const earlierMs of [0, 150])
+  for (const stalled of [[], [2, 3], [0, 1]])
+    test(
+      `a pair that splits ${earlierMs} ms before each half gets a node back grants no claims (stalled: ${stalled.join() || 'none'})`,
+      refusesAllClaims,
+      claimsAfterReturns(earlierMs, stalled),
+    );
+
+for (const earlierMs of [15, 25, 30])
+  test(
+    `a pair that splits ${earlierMs} ms after each half got a joiner grants no claims`,
+    refusesAllClaims,
+    claimsAfterJoins(earlierMs),
+  );
+
+test('with acks 3, a key has one winner at most if one side gets a joiner and the other a repaired node', (t) => {
   t.deepEqual(runJudge(makeJudgeScenario(985_280_884, 'chain')).violations, []);
 });
