@@ -142,6 +142,19 @@ for (const count of [1, 3])
     t.deepEqual(lacking(fresh, 2), []);
   });
 
+test('a single instance whose two newcomers have vanished accepts publishes once they are forgotten', (t) => {
+  const { cluster, old } = clusterOf(1);
+  const [single] = old as [TestNode];
+  const vanished = add(cluster, 2);
+  for (const node of vanished) cluster.vanish(node);
+  cluster.run(60_000);
+  t.is(publishAll(cluster, single), 0);
+  const ids = vanished.map(({ core }) => core.id);
+  single.core.forget(ids, cluster.now);
+  cluster.run(5_000);
+  t.deepEqual([publishAll(cluster, single), counted(single)], [CHANNELS.length, 1]);
+});
+
 test('a scale-up moves only the share of the new node, which then leaves the path of other commits', (t) => {
   const { cluster, old } = clusterOf(3);
   const before = old[0]!.core.placement.table;

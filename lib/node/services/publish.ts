@@ -96,8 +96,8 @@ export function publishNumbered(
 
 /**
  * Deletes the message with this id, or `ALL_MESSAGES` so far. With `as`, it deletes only that user's message.
- * For a request over a `connection`, retries end when the connection closes, and the error `copies` is not retried, so that the caller learns at once that too few
- * nodes are up.
+ * For a request over a `connection`, retries end when the connection closes. The error `copies` is then not retried, so that the
+ * caller learns at once that too few nodes are up.
  * @throws HalodError
  */
 export function deleteMessages(
