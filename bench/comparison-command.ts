@@ -35,7 +35,7 @@ interface Options extends WorkloadOptions {
 
 const systemNames = SYSTEMS.map(({ name }) => name);
 const workloadNames = WORKLOADS.map(({ name }) => name);
-const programLines = Object.entries(PROGRAMS).map(([name, subject]) => `  ${name.padEnd(12)}${subject}`);
+const programLines = Object.entries(PROGRAMS).map(([name, subject]) => `  ${name.padEnd(16)}${subject}`);
 
 const command = benchmark('bench', 'Measures halod and other systems on the same work.')
   .option('--resume', 'keep all results in bench/out, and make only the runs that they lack')
