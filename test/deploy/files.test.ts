@@ -1,7 +1,8 @@
-/** The files in examples/deploy use only options and variables that exist. */
+/** The files in examples/deploy use only options and variables that exist, and timeouts that suit the client. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { OPTIONS } from '../../lib/config/options.js';
 import { optionNames } from '../../lib/config/resolve.js';
 
@@ -47,4 +48,13 @@ test('every `helm upgrade` in the manual keeps the earlier values', async (t) =>
   const commands = (await readFile('docs/kubernetes.md', 'utf8')).match(/^helm upgrade .*/gm)!;
   t.regex(commands.join(), /image\.tag/);
   for (const command of commands) t.regex(command, /reuse-values| -f /);
+});
+
+test('a proxy gives up on a dead address several times before a client gives up on its publish', async (t) => {
+  for (const name of ['nginx.conf', 'nginx-embedded.conf', 'Caddyfile']) {
+    const text = await readFile(join(FOLDER, name), 'utf8');
+    const timeouts = [...text.matchAll(/(?:proxy_connect|dial)_timeout (\d+)(ms|s)/g)];
+    const longestMs = Math.max(...timeouts.map(([, count, unit]) => Number(count) * (unit === 's' ? 1_000 : 1)));
+    t.true(timeouts.length > 0 && 4 * longestMs < TIMEOUTS.suspectMs, name);
+  }
 });
