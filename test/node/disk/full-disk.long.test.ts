@@ -164,8 +164,11 @@ testWithMount('a node whose history has outgrown its disk goes on with less memo
     publish(node, 4 * MEMORY).catch(() => undefined);
     await until(() => failures.length > 0, 'the node to stop');
   }
-  const { node, failures } = await start(t, data);
-  await publish(node, MEMORY);
+  const before = listFiles(data);
+  const { node, warnings, failures } = await start(t, data);
+  await publish(node, MEMORY).catch((error) =>
+    t.fail([error, ...failures, ...warnings, before, listFiles(data)].join('\n')),
+  );
   t.deepEqual(failures, []);
 });
 
