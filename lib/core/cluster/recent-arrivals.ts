@@ -8,7 +8,7 @@ import type { StallClock } from '../runtime/stall-clock.js';
 import type { Membership } from './membership/membership.js';
 import type { Member } from './membership/types.js';
 
-/** Even a node with the worst local health suspects a silent member within this time. */
+/** A running node is assumed to suspect a silent member within this time. */
 const NOTICED_LEASES = 3.5;
 /** The others can declare a node failed if it stalls for this long. */
 const FAILED_LEASES = 4 / 3;
@@ -21,7 +21,7 @@ export class RecentArrivals {
   /** It skips stalls, because a stalled node notices no silence. */
   readonly #runningTime: () => number;
   readonly #returnedAt = new Map<NodeId, number>();
-  /** They count only while another member is joining, which may finish on the other side and complete it. */
+  /** They are recent while another member is joining, because that one may finish on the other side. */
   readonly #joined = new Set<NodeId>();
 
   constructor(membership: Members, stalls: StallClock, leaseMs: number) {
