@@ -161,7 +161,7 @@ export const LIMITS = {
   publishBytesInFlightMax: 48 * MiB,
   /** The total size of large HTTP bodies in memory. Apps and clients each have a budget of this size. */
   bodiesBytesMax: 16 * MiB,
-  /** The total size of the queued calls of `node.publish`. */
+  /** The total size of the unfinished calls of `node.publish`. */
   ownPublishesBytesMax: 256 * MiB,
   /** An HTTP request that has waited this long for its turn is refused with `overloaded`. */
   overloadWaitMs: 2_000,

@@ -62,6 +62,25 @@ test.serial('publishes in one long loop are refused before they fill the heap', 
   t.deepEqual(result, ['overloaded']);
 });
 
+test.serial('publishes that are retried because a backlog is full are refused before they fill the heap', async (t) => {
+  const { result } = await runApp(
+    128,
+    {},
+    `const worker = node.consume('jobs', { match: 'job:*' }, () => {});
+     await worker.ready();
+     await worker.close();
+     let refusal;
+     for (let from = 0; from < 200_000 && refusal === undefined; from += 100) {
+       for (let n = from; n < from + 100; n++)
+         node.publish('job:' + (n % 100), 'x'.repeat(2_000)).catch((error) => (refusal ??= error.message));
+       await new Promise((resolve) => setTimeout(resolve, 5));
+     }
+     await node.close({ drain: false });
+     return refusal;`,
+  );
+  t.regex(result, /^this node receives more than the cluster can store/);
+});
+
 const GRAPHQL = new URL('../../lib/adapters/graphql/index.js', import.meta.url).href;
 /** Each opens a reader of `channel`, and returns its iterator. */
 const READERS = {

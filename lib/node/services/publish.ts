@@ -119,7 +119,7 @@ async function store(context: PublishContext, message: Draft, caller: PublishCal
   const { connection } = caller;
   // a request over a connection skips the queue of the app's own calls: it needs no order with them, and could become stale there
   const isQueued = connection === undefined;
-  if (isQueued && ownPublishes.isFull) throw intake.refusal();
+  if (isQueued && !ownPublishes.tryBegin(message.data.length)) throw intake.refusal();
   // the owner keeps numbered messages in order, and ephemeral ones must not wait
   const call = isQueued && message.seq === 0 && message.kind !== 'ephemeral' ? retryOrder.begin(channel) : null;
   const retries = new PublishRetries(context, caller);
@@ -141,6 +141,7 @@ async function store(context: PublishContext, message: Draft, caller: PublishCal
     isAnswered = true;
     return { id: result.id, channel, position: result.position, copies: result.copies };
   } finally {
+    if (isQueued) ownPublishes.end(message.data.length);
     if (call !== null) retryOrder.end(call, isAnswered);
   }
 }

@@ -9,7 +9,7 @@ import { RetryOrder } from '../../../lib/node/services/retry-order.js';
 const DRAFT = draftOf('room', 1, { id: 'one' });
 
 function contextOf(answer: (request: AppendRequest) => void, now = () => performance.now()): PublishContext {
-  const ownPublishes = { run: (_bytes: number, attempt: () => unknown) => attempt() };
+  const ownPublishes = { tryBegin: () => true, end() {}, run: (_bytes: number, attempt: () => unknown) => attempt() };
   return { now, ownPublishes, retryOrder: new RetryOrder(), core: { publish: answer } } as unknown as PublishContext;
 }
 

@@ -1,4 +1,4 @@
-/** Passes this process's own publishes (from the embedding app and from sources) through the intake, in order. */
+/** Passes this process's own publishes (from the embedding app and from sources) through the intake in order, and limits their memory. */
 
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
@@ -10,8 +10,8 @@ import type { Intake, IntakeWaiter } from './intake.js';
 
 /** About the memory that a waiting call takes besides its data. */
 const CALL_BYTES = 1_024;
-/** Beyond this size, the queue grows only while the process has memory to spare. */
-const ALWAYS_QUEUED_BYTES = 8 * MiB;
+/** Beyond this size of unfinished calls, further ones are accepted only while the process has memory to spare. */
+const ALWAYS_ACCEPTED_BYTES = 8 * MiB;
 const LEASE_CHECK_MS = 10;
 
 interface WaitingCall {
@@ -21,16 +21,14 @@ interface WaitingCall {
 
 export class OwnPublishes implements IntakeWaiter {
   readonly #intake: Intake;
-  /**
-   * Invariant: while either queue has calls, this object waits for the intake or the lease. `#bytes` is the size of the
-   * calls in both.
-   */
+  /** Invariant: while either queue has calls, this object waits for the intake or the lease. */
   readonly #queue = new Deque<WaitingCall>();
   readonly #retries = new Deque<WaitingCall>();
+  /** The size of the app's unfinished calls. In an outage, most of them wait for an answer or a retry, not in a queue. */
   #bytes = 0;
   /** The recent calls of `admits`. A loop can make any number of calls before the first one reaches the queue. */
   #admittedBytes = 0;
-  /** Whether memory was short when the queue had this size. A look at the memory costs too much for each call. */
+  /** Whether memory was short when the calls had this size. A look at the memory costs too much for each call. */
   #lastLook = { mebibytes: 0, isShort: false };
 
   readonly #node: () => CoreAccess;
@@ -53,9 +51,15 @@ export class OwnPublishes implements IntakeWaiter {
     return !this.isEmpty;
   }
 
-  /** If true, the app's further calls must be refused. Sources need not check this, because each has only one batch in flight. */
-  get isFull(): boolean {
-    return this.#isFullWith(0);
+  /** Counts a call of the app until `end`, if there is room. Sources need not do this, because each has only one batch in flight. */
+  tryBegin(bytes: number): boolean {
+    if (this.#isFullWith(0)) return false;
+    this.#bytes += bytes + CALL_BYTES;
+    return true;
+  }
+
+  end(bytes: number): void {
+    this.#bytes -= bytes + CALL_BYTES;
   }
 
   /** Whether there is room for a call that reaches the queue in a later microtask. If so, it counts until then. */
@@ -69,8 +73,8 @@ export class OwnPublishes implements IntakeWaiter {
   }
 
   #isFullWith(moreBytes: number): boolean {
-    const bytes = this.#bytes + this.#count * CALL_BYTES + moreBytes;
-    if (bytes < ALWAYS_QUEUED_BYTES) return false;
+    const bytes = this.#bytes + moreBytes;
+    if (bytes < ALWAYS_ACCEPTED_BYTES) return false;
     const mebibytes = Math.floor(bytes / MiB);
     if (mebibytes !== this.#lastLook.mebibytes) this.#lastLook = { mebibytes, isShort: isMemoryShort(moreBytes) };
     return this.#lastLook.isShort || bytes >= LIMITS.ownPublishesBytesMax;
@@ -81,7 +85,6 @@ export class OwnPublishes implements IntakeWaiter {
     if (this.isEmpty && this.#intake.tryPass(bytes)) return publish();
     return new Promise((resolve) => {
       (isRetry ? this.#retries : this.#queue).push({ bytes, start: () => resolve(publish()) });
-      this.#bytes += bytes;
       if (this.#count === 1) this.#intake.wait(this, bytes);
     });
   }
@@ -111,7 +114,6 @@ export class OwnPublishes implements IntakeWaiter {
       const next = queue.peek()!;
       if (!this.#intake.tryPass(next.bytes, this)) return this.#intake.wait(this);
       queue.shift();
-      this.#bytes -= next.bytes;
       next.start();
     }
   }
