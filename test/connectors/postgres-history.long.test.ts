@@ -62,7 +62,10 @@ testWithServers(
     await queue().failOver('', async (promoted) => {
       await write(queue(), 100, 0);
       await until('the rows that will be lost', 40_000, () => reading.received.length === 150);
-      await promoted.pool.query('create table another ()');
+      // only their transaction tells these rows apart, and the old server may have used further ids to save the position
+      const { rows } = await queue().pool.query('select pg_current_xact_id() as id');
+      const usesId = async () => (await promoted.pool.query('select pg_current_xact_id() as id')).rows[0].id;
+      await until('a later transaction', 40_000, async () => BigInt(await usesId()) >= BigInt(rows[0].id));
       await write(promoted, 120, 2);
     });
     t.is((await reading.upTo(2)).length, 270);
