@@ -62,24 +62,45 @@ test.serial('publishes in one long loop are refused before they fill the heap', 
   t.deepEqual(result, ['overloaded']);
 });
 
-test.serial('publishes that are retried because a backlog is full are refused before they fill the heap', async (t) => {
-  const { result } = await runApp(
-    128,
-    {},
-    `const worker = node.consume('jobs', { match: 'job:*' }, () => {});
-     await worker.ready();
-     await worker.close();
-     let refusal;
-     for (let from = 0; from < 200_000 && refusal === undefined; from += 100) {
-       for (let n = from; n < from + 100; n++)
-         node.publish('job:' + (n % 100), 'x'.repeat(2_000)).catch((error) => (refusal ??= error.message));
-       await new Promise((resolve) => setTimeout(resolve, 5));
-     }
-     await node.close({ drain: false });
-     return refusal;`,
-  );
-  t.regex(result, /^this node receives more than the cluster can store/);
-});
+/** Each keeps publishes to `job:*` from being stored, so that they are retried. */
+const OBSTACLES = {
+  'a backlog is full': `
+    const worker = node.consume('jobs', { match: 'job:*' }, () => {});
+    await worker.ready();
+    await worker.close();`,
+  'the other node is silent': `
+    const program = \`
+      const { readFileSync } = await import('node:fs');
+      // blocks until the app has ended, and with it this process's input
+      process.on('SIGUSR2', () => process.exit(readFileSync(0).length));
+      await (await import('${ENTRY}')).createNode({ port: 0, slots: 256, seeds: ['\${node.url}'] });\`;
+    const other = (await import('node:child_process')).spawn(process.execPath, ['--input-type=module', '--eval', program], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+    });
+    other.unref();
+    for (let tries = 0; tries < 600 && (await node.publish('job:0', 1)).copies < 2; tries++)
+      await new Promise((resolve) => setTimeout(resolve, 100));
+    other.kill('SIGUSR2');`,
+};
+
+for (const [obstacle, setUp] of Object.entries(OBSTACLES)) {
+  test.serial(`publishes that are retried because ${obstacle} are refused before they fill the heap`, async (t) => {
+    const { result } = await runApp(
+      128,
+      {},
+      `${setUp}
+       let refusal;
+       for (let from = 0; from < 200_000 && refusal === undefined; from += 100) {
+         for (let n = from; n < from + 100; n++)
+           node.publish('job:' + (n % 100), 'x'.repeat(2_000)).catch((error) => (refusal ??= error.message));
+         await new Promise((resolve) => setTimeout(resolve, 5));
+       }
+       await node.close({ drain: false });
+       return refusal;`,
+    );
+    t.regex(result, /^this node receives more than the cluster can store/);
+  });
+}
 
 const GRAPHQL = new URL('../../lib/adapters/graphql/index.js', import.meta.url).href;
 /** Each opens a reader of `channel`, and returns its iterator. */
