@@ -102,6 +102,41 @@ for (const [obstacle, setUp] of Object.entries(OBSTACLES)) {
   });
 }
 
+test.serial('large bursts pass again after memory was short', async (t) => {
+  const { result } = await runApp(
+    256,
+    {},
+    `const countRefused = async () => {
+       const results = await Promise.allSettled(Array.from({ length: 12_000 }, (_, n) => node.publish('news:' + (n % 50), n)));
+       return results.filter(({ status }) => status === 'rejected').length;
+     };
+     const ballast = Array.from({ length: 170 * 16 }, () => Array(8_192).fill(1.5));
+     const whileShort = await countRefused();
+     ballast.length = 0;
+     gc();
+     return [whileShort > 0, await countRefused()];`,
+  );
+  t.deepEqual(result, [true, 0]);
+});
+
+test.serial('publishes to a node that does not serve yet are refused before they fill the heap', async (t) => {
+  const { result } = await runApp(
+    128,
+    {},
+    `const server = (await import('node:http')).createServer();
+     const early = await (await import('${ENTRY}')).createNode({ server });
+     const outcomes = new Set();
+     for (let from = 0; from < 200_000 && outcomes.size === 0; from += 1_000) {
+       for (let i = 0; i < 1_000; i++) early.publish('news', 1).catch(({ code }) => outcomes.add(code));
+       await new Promise(setImmediate);
+     }
+     const codes = [...outcomes];
+     await early.close();
+     return codes;`,
+  );
+  t.deepEqual(result, ['starting']);
+});
+
 const GRAPHQL = new URL('../../lib/adapters/graphql/index.js', import.meta.url).href;
 /** Each opens a reader of `channel`, and returns its iterator. */
 const READERS = {

@@ -48,6 +48,7 @@ import type {
 } from '../../wire/queries.js';
 import { ChannelWriter, type WritableOptions } from '../../writer/channel-writer.js';
 import type { KickOptions, RevokeOptions, RevokeResult, Revoker } from '../access/auth/revoker.js';
+import { CallMemory } from '../access/limits/call-memory.js';
 import { readHistory, readPresence, readState } from '../process/core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../process/events.js';
 import { type GroupContext, GroupService } from '../services/groups/group-service.js';
@@ -86,10 +87,12 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** @internal */
   readonly openStreams: OpenStreams = new OpenStreams(new Promise((resolve) => this.once('closed', resolve)));
   readonly #subscriptions = new Set<AppSubscription>();
-  #whenServing: Promise<void>;
   readonly #patternSubscriptions = new Set<Pick<AppPatternSubscription, 'close'>>();
   readonly #eventStreams = new Set<EventStream>();
-  #rejectCalls: (error: HalodError) => void = () => {};
+  /** The calls that wait for the node to serve, the oldest first. */
+  readonly #earlyCalls = new Set<(error?: HalodError) => void>();
+  readonly #earlyMemory = new CallMemory();
+  #closedError: HalodError | null = null;
   #hasServed = false;
   #haveSubscriptionsEnded = false;
   #wantsPresence = false;
@@ -97,20 +100,15 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   constructor() {
     super();
-    this.#whenServing = new Promise((resolve, reject) => {
-      this.on('state', (state) => {
-        if (state !== 'serving') return this.#closeEventStreams();
-        resolve();
-        this.#hasServed = true;
-        for (const subscription of this.#subscriptions) subscription.attach();
-      });
-      this.#rejectCalls = reject;
+    this.on('state', (state) => {
+      if (state !== 'serving') return this.#closeEventStreams();
+      this.#hasServed = true;
+      for (const settle of this.#earlyCalls) settle();
+      for (const subscription of this.#subscriptions) subscription.attach();
     });
     this.once('closed', () => this.endCalls());
     // a route that streams a subscription would keep the app's server from closing
     void this.openStreams.handedOver.then(() => this.#endSubscriptions());
-    // the rejection must not count as unhandled if no call is waiting
-    this.#whenServing.catch(() => undefined);
     // presence costs memory, so it is only tracked if the app listens for its events
     (this as EventEmitter).on('newListener', (event) => {
       if (!PRESENCE_EVENTS.includes(event)) return;
@@ -122,11 +120,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /** Rejects waiting and later calls, and closes the subscriptions. @internal */
   protected endCalls(): void {
-    const closed = new HalodError('draining', this.stopReason);
-    this.#rejectCalls(closed);
-    // if the node has served, the first promise was resolved, but later calls must fail
-    this.#whenServing = Promise.reject(closed);
-    this.#whenServing.catch(() => undefined);
+    this.#closedError = new HalodError('draining', this.stopReason);
+    for (const settle of this.#earlyCalls) settle(this.#closedError);
     this.#endSubscriptions();
   }
 
@@ -140,20 +135,28 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     for (const stream of this.#eventStreams) stream.close();
   }
 
-  /** Calls wait for this, because an app may call the node before its server listens. */
-  get #ready(): Promise<void> {
-    if (this.#hasServed) return this.#whenServing;
+  /** Calls wait for this, because an app may call the node before its server listens. `bytes`: the size of the call's data. */
+  #ready(bytes = 0): Promise<void> {
+    if (this.#closedError !== null) return Promise.reject(this.#closedError);
+    if (this.#hasServed) return Promise.resolve();
+    const starting = (): HalodError => new HalodError('starting', `this node waits for ${this.awaited}`);
+    if (!this.#earlyMemory.tryBegin(bytes)) return Promise.reject(starting());
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
-        reject(new HalodError('starting', `this node waits for ${this.awaited}`));
-      }, START_WAIT_MS);
-      this.#whenServing.then(resolve, reject).finally(() => clearTimeout(timer));
+      const timer = setTimeout(() => settle(starting()), START_WAIT_MS);
+      const settle = (error?: HalodError): void => {
+        clearTimeout(timer);
+        this.#earlyCalls.delete(settle);
+        this.#earlyMemory.end(bytes);
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      this.#earlyCalls.add(settle);
     });
   }
 
   /** @throws HalodError `overloaded` */
   #checkRoomFor({ data }: Draft): void {
-    if (this.#hasServed && !this.context.ownPublishes.admits(data.length)) throw this.context.intake.refusal();
+    if (this.#hasServed && !this.context.ownPublishes.memory.admits(data.length)) throw this.context.intake.refusal();
   }
 
   #observePresence(): void {
@@ -194,7 +197,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   ): Promise<PublishedResult> {
     const draft = draftOf(channel, data, options, this.options.messageSize);
     this.#checkRoomFor(draft);
-    await this.#ready;
+    await this.#ready(draft.data.length);
     return publish(this.context, draft);
   }
 
@@ -213,7 +216,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     // `any` stands in for the channels, each of which is checked later, so that a bad name fails alone
     const draft = draftOf('any', data, options, this.options.messageSize);
     const names = [...channels];
-    await this.#ready;
+    await this.#ready(draft.data.length);
     const publishTo = async (channel: string): Promise<PublishedResult> => {
       checkChannel(channel);
       return publish(this.context, { ...draft, channel });
@@ -237,7 +240,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
     return this.openStreams.create(
-      new ChannelWriter(channel, new AppWriterLink(() => this.#ready.then(() => this.context), channel, as)),
+      new ChannelWriter(channel, new AppWriterLink(() => this.#ready().then(() => this.context), channel, as)),
     );
   }
 
@@ -252,7 +255,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       throw new HalodError('bad-request', 'limit must be a whole number from 1');
     checkPositionTypes(afterOrBefore.after, afterOrBefore.before);
     const count = Math.min(limit, LIMITS.historyMessagesMax);
-    await this.#ready;
+    await this.#ready();
     const result = await readHistory(this.context, channel, historyPlace(afterOrBefore), count);
     return historyAnswer(result, (entry) => wireMessageOf(entry) as WireMessage<D>);
   }
@@ -260,7 +263,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** Reads the value of each key of the channel. */
   async channelState<D = unknown, C extends string = string>(channel: C): Promise<Map<string, ReceivedData<C, D>>> {
     checkChannel(channel);
-    await this.#ready;
+    await this.#ready();
     const { entries } = await readState(this.context, channel);
     return new Map(entries.map((entry) => [entry.key!, wireMessageOf(entry).data as D]));
   }
@@ -278,7 +281,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     const as = hasSender ? ((options as { as?: string }).as ?? '') : undefined;
     // a caller without types may pass null, which means `ALL_MESSAGES`
     checkId(id);
-    await this.#ready;
+    await this.#ready();
     await deleteMessages(this.context, channel, id, { as });
   }
 
@@ -286,14 +289,14 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   deleteHistory(channel: string): Promise<void>;
   async deleteHistory(channel: string, ...extra: unknown[]): Promise<void> {
     refuseExtra(extra, 'deleteHistory takes only a channel, and deletes all its messages; for one, call deleteMessage');
-    await this.#ready;
+    await this.#ready();
     await deleteMessages(this.context, channel, ALL_MESSAGES);
   }
 
   /** Asks who is subscribed to the channel at this moment, on all nodes. */
   async presence(channel: string): Promise<Presence> {
     checkChannel(channel);
-    await this.#ready;
+    await this.#ready();
     return readPresence(this.context, channel, 'app');
   }
 
@@ -353,7 +356,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** The body of `toEventStream`. @throws HalodError `bad-channel`, `bad-position` @internal */
   eventStream(channel: string, options: StartOptions, signals: readonly AbortSignal[]): EventStream['body'] {
     const whenServing = async (): Promise<AppContext> => {
-      await this.#ready;
+      await this.#ready();
       if (this.state !== 'serving') throw plainError(this.state === 'joining' ? 'starting' : 'draining');
       return this.context;
     };
@@ -378,7 +381,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     handler: WorkHandler<ReceivedFrom<R, D>> | MessageOnlyHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
-    return this.addWorker(name, () => this.groupService.consume(name, reads, handler, options, () => this.#ready));
+    return this.addWorker(name, () => this.groupService.consume(name, reads, handler, options, () => this.#ready()));
   }
 
   #subscribeToPattern<D>(pattern: ChannelPattern, { signal, ...options }: StartOptions): AppPatternSubscription<D> {
@@ -387,7 +390,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkPattern(match);
     const { after = 'now' } = options;
     if (after !== 'now' && after !== 'start') parsePlace(after); // throws if it is invalid
-    const subscription = new AppPatternSubscription<D>(match, options, () => this.#ready.then(() => this.context));
+    const subscription = new AppPatternSubscription<D>(match, options, () => this.#ready().then(() => this.context));
     this.#patternSubscriptions.add(subscription);
     this.#closeWith(signal, subscription);
     return subscription.once('close', () => this.#patternSubscriptions.delete(subscription));
@@ -419,7 +422,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   async #inspector(): Promise<Inspector> {
-    await this.#ready;
+    await this.#ready();
     return new Inspector(this.context);
   }
 
@@ -430,7 +433,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   disconnect(user: string): Promise<RevocationResult>;
   async disconnect(user: string, ...extra: unknown[]): Promise<RevocationResult> {
     refuseExtra(extra, 'disconnect takes only a user, and ends all their connections; for one channel, call kick');
-    await this.#ready;
+    await this.#ready();
     return this.context.revoker.disconnect(user);
   }
 
@@ -440,7 +443,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * While your app fails, the user keeps its access, and the nodes keep asking.
    */
   async refresh(user: string): Promise<RevocationResult> {
-    await this.#ready;
+    await this.#ready();
     return this.context.revoker.refresh(user);
   }
 
@@ -449,13 +452,13 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * Those whose session has ended are closed, and the others go on undisturbed. It does not affect clients with a token.
    */
   async reauthenticate(user: string): Promise<RevocationResult> {
-    await this.#ready;
+    await this.#ready();
     return this.context.revoker.reauthenticate(user);
   }
 
   /** Ends a user's access to a channel, on all nodes, until a later token or `authorize` allows it again. */
   async kick(user: string, channel: string, options?: KickOptions): Promise<RevocationResult> {
-    await this.#ready;
+    await this.#ready();
     return this.context.revoker.kick(user, channel, options);
   }
 
@@ -463,7 +466,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   revoke(tokens: RevokeOptions): Promise<RevokeResult>;
   async revoke(tokens: RevokeOptions, ...extra: unknown[]): Promise<RevokeResult> {
     refuseExtra(extra, 'revoke takes only one object, with id, user or before');
-    await this.#ready;
+    await this.#ready();
     return this.context.revoker.revoke(tokens);
   }
 }

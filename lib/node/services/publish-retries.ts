@@ -34,10 +34,6 @@ export class PublishRetries {
     this.firstTriedAt = context.now();
   }
 
-  get hasBegun(): boolean {
-    return this.#count > 0;
-  }
-
   get isPastDeadline(): boolean {
     return this.#context.now() > this.#deadlineAt;
   }

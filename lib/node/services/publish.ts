@@ -119,29 +119,30 @@ async function store(context: PublishContext, message: Draft, caller: PublishCal
   const { connection } = caller;
   // a request over a connection skips the queue of the app's own calls: it needs no order with them, and could become stale there
   const isQueued = connection === undefined;
-  if (isQueued && !ownPublishes.tryBegin(message.data.length)) throw intake.refusal();
+  if (isQueued && !ownPublishes.memory.tryBegin(message.data.length)) throw intake.refusal();
   // the owner keeps numbered messages in order, and ephemeral ones must not wait
   const call = isQueued && message.seq === 0 && message.kind !== 'ephemeral' ? retryOrder.begin(channel) : null;
   const retries = new PublishRetries(context, caller);
   const appendInTime = (): Promise<AppendResult> =>
     retries.isPastDeadline ? Promise.resolve(OVERLOADED) : append(context, message, retries.firstTriedAt);
-  const attempt = (): Promise<AppendResult> => {
-    if (isQueued) return ownPublishes.run(message.data.length, appendInTime, retries.hasBegun);
-    return retries.hasBegun && connection.destroyed ? Promise.reject(plainError('timeout')) : appendInTime();
+  const appendInOrder = call === null ? appendInTime : () => retryOrder.sendOrWait(call, appendInTime, attempt);
+  const attempt = (isAgain = true): Promise<AppendResult> => {
+    if (isQueued) return ownPublishes.run(message.data.length, appendInOrder, isAgain);
+    return isAgain && connection.destroyed ? Promise.reject(plainError('timeout')) : appendInTime();
   };
   let isAnswered = false;
   try {
-    let result = await (call === null ? attempt() : retryOrder.firstAttempt(call, attempt));
+    let result = await attempt(false);
     while (!result.ok) {
       const error = errorOfRefusal(result);
       isAnswered = !error.retry;
       const waitMs = retries.delayOrThrow(error);
-      result = await (call === null ? delay(waitMs).then(attempt) : retryOrder.retry(call, waitMs, attempt));
+      result = await (call === null ? delay(waitMs).then(() => attempt()) : retryOrder.retry(call, waitMs, attempt));
     }
     isAnswered = true;
     return { id: result.id, channel, position: result.position, copies: result.copies };
   } finally {
-    if (isQueued) ownPublishes.end(message.data.length);
+    if (isQueued) ownPublishes.memory.end(message.data.length);
     if (call !== null) retryOrder.end(call, isAnswered);
   }
 }

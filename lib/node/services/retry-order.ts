@@ -28,9 +28,10 @@ export class RetryOrder {
     return { channel, number: this.#calls++ };
   }
 
-  firstAttempt(call: OrderedCall, attempt: Attempt): Promise<AppendResult> {
+  /** Call it when the call leaves the node's queue, because an earlier one may have failed while it was in there. */
+  sendOrWait(call: OrderedCall, send: Attempt, queueAgain: Attempt): Promise<AppendResult> {
     const line = this.#lines.get(call.channel);
-    return line === undefined ? attempt() : waitIn(line, call, attempt);
+    return line === undefined || line.tried === call ? send() : waitIn(line, call, queueAgain);
   }
 
   retry(call: OrderedCall, waitMs: number, attempt: Attempt): Promise<AppendResult> {

@@ -3,14 +3,19 @@ import { setTimeout as pause } from 'node:timers/promises';
 import test from 'ava';
 import type { ErrorCode } from '../../../lib/base/errors.js';
 import { type AppendRequest, refusal } from '../../../lib/core/log/append.js';
+import { OwnPublishes } from '../../../lib/node/access/limits/own-publishes.js';
 import { draftOf, type PublishContext, publish, publishNumbered } from '../../../lib/node/services/publish.js';
 import { RetryOrder } from '../../../lib/node/services/retry-order.js';
 
 const DRAFT = draftOf('room', 1, { id: 'one' });
 
-function contextOf(answer: (request: AppendRequest) => void, now = () => performance.now()): PublishContext {
-  const ownPublishes = { tryBegin: () => true, end() {}, run: (_bytes: number, attempt: () => unknown) => attempt() };
-  return { now, ownPublishes, retryOrder: new RetryOrder(), core: { publish: answer } } as unknown as PublishContext;
+/** `hasRoom`: whether the intake lets a call pass. */
+function contextOf(answer: (request: AppendRequest) => void, now = () => performance.now(), hasRoom = () => true) {
+  const intake = { tryPass: hasRoom, wait: () => setTimeout(() => ownPublishes.resume(), 1) };
+  const ownPublishes: OwnPublishes = new OwnPublishes(intake as never, () => context);
+  const core = { publish: answer, channels: { lease: { isValid: () => true, isLost: () => false } } };
+  const context = { now, ownPublishes, retryOrder: new RetryOrder(), core } as unknown as PublishContext;
+  return context;
 }
 
 /** A node that refuses one attempt after the other with these codes, and takes five seconds for each. */
@@ -54,13 +59,17 @@ test('a numbered message stops waiting for an earlier one only if that was ackno
 });
 
 /** A node that refuses messages to `room` while `isDown`, and answers the others in the order of their arrival. */
-function flakyNode(now?: () => number) {
+function flakyNode(now?: () => number, hasRoom?: () => boolean) {
   const node = { isDown: true, stored: [] as string[] };
-  const context = contextOf(({ channel, data, kind, done }) => {
-    const isRefused = node.isDown && channel === 'room' && kind !== 'ephemeral';
-    if (!isRefused) node.stored.push(String(data));
-    setImmediate(done, isRefused ? refusal('copies') : { ok: true, id: String(data), position: '', copies: 2 });
-  }, now);
+  const context = contextOf(
+    ({ channel, data, kind, done }) => {
+      const isRefused = node.isDown && channel === 'room' && kind !== 'ephemeral';
+      if (!isRefused) node.stored.push(String(data));
+      setImmediate(done, isRefused ? refusal('copies') : { ok: true, id: String(data), position: '', copies: 2 });
+    },
+    now,
+    hasRoom,
+  );
   const send = (data: number, channel = 'room', keep = true) =>
     publish(context, draftOf(channel, data, { id: `${data}`, keep }));
   return { node, send };
@@ -77,6 +86,15 @@ test('messages that were refused for a while are stored in the order of their ca
   await Promise.all(sent);
   await send(13);
   t.is(node.stored.join(), '1,2,3,4,5,6,7,8,9,10,11,12,13');
+});
+
+test('messages that are in the queue when an earlier one is refused do not overtake it', async (t) => {
+  let looks = 0;
+  const { node, send } = flakyNode(undefined, () => ++looks % 4 === 1);
+  const sent = Array.from({ length: 40 }, (_, data) => send(data));
+  node.isDown = false;
+  await Promise.all(sent);
+  t.is(node.stored.join(), [...sent.keys()].join());
 });
 
 test('a retry holds up neither other channels nor ephemeral messages', async (t) => {

@@ -1,17 +1,11 @@
 /** Passes this process's own publishes (from the embedding app and from sources) through the intake in order, and limits their memory. */
 
-import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import { MiB } from '../../../config/kinds.js';
-import { isMemoryShort } from '../../../config/machine-memory.js';
 import { Deque } from '../../../core/runtime/memory/deque.js';
 import type { CoreAccess } from '../../process/core-queries.js';
+import { CallMemory } from './call-memory.js';
 import type { Intake, IntakeWaiter } from './intake.js';
 
-/** About the memory that a waiting call takes besides its data. */
-const CALL_BYTES = 1_024;
-/** Beyond this size of unfinished calls, further ones are accepted only while the process has memory to spare. */
-const ALWAYS_ACCEPTED_BYTES = 8 * MiB;
 const LEASE_CHECK_MS = 10;
 
 interface WaitingCall {
@@ -20,17 +14,12 @@ interface WaitingCall {
 }
 
 export class OwnPublishes implements IntakeWaiter {
+  /** Sources need not count their calls, because each has only one batch in flight. */
+  readonly memory: CallMemory = new CallMemory();
   readonly #intake: Intake;
   /** Invariant: while either queue has calls, this object waits for the intake or the lease. */
   readonly #queue = new Deque<WaitingCall>();
   readonly #retries = new Deque<WaitingCall>();
-  /** The size of the app's unfinished calls. In an outage, most of them wait for an answer or a retry, not in a queue. */
-  #bytes = 0;
-  /** The recent calls of `admits`. A loop can make any number of calls before the first one reaches the queue. */
-  #admittedBytes = 0;
-  /** Whether memory was short when the calls had this size. A look at the memory costs too much for each call. */
-  #lastLook = { mebibytes: 0, isShort: false };
-
   readonly #node: () => CoreAccess;
   #leaseMissingSince: number | null = null;
 
@@ -49,35 +38,6 @@ export class OwnPublishes implements IntakeWaiter {
 
   get isBusy(): boolean {
     return !this.isEmpty;
-  }
-
-  /** Counts a call of the app until `end`, if there is room. Sources need not do this, because each has only one batch in flight. */
-  tryBegin(bytes: number): boolean {
-    if (this.#isFullWith(0)) return false;
-    this.#bytes += bytes + CALL_BYTES;
-    return true;
-  }
-
-  end(bytes: number): void {
-    this.#bytes -= bytes + CALL_BYTES;
-  }
-
-  /** Whether there is room for a call that reaches the queue in a later microtask. If so, it counts until then. */
-  admits(bytes: number): boolean {
-    if (this.#isFullWith(this.#admittedBytes)) return false;
-    const before = this.#admittedBytes;
-    this.#admittedBytes += bytes + CALL_BYTES;
-    // a microtask for each call would slow single publishes down
-    if (before < MiB && this.#admittedBytes >= MiB) queueMicrotask(() => (this.#admittedBytes = 0));
-    return true;
-  }
-
-  #isFullWith(moreBytes: number): boolean {
-    const bytes = this.#bytes + moreBytes;
-    if (bytes < ALWAYS_ACCEPTED_BYTES) return false;
-    const mebibytes = Math.floor(bytes / MiB);
-    if (mebibytes !== this.#lastLook.mebibytes) this.#lastLook = { mebibytes, isShort: isMemoryShort(moreBytes) };
-    return this.#lastLook.isShort || bytes >= LIMITS.ownPublishesBytesMax;
   }
 
   /** Calls `publish` in its turn, which may be at once. Retries go first, because they are older. `publish` may reject, but must not throw. */
