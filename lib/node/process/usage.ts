@@ -32,8 +32,10 @@ export class Usage {
     return { cpu: busyMs / elapsedMs / this.#availableCpu, traffic };
   }
 
+  /** It is 0 only if the runtime does not measure it, although a process may never have been idle. */
   get idleMs(): number {
-    return performance.eventLoopUtilization().idle;
+    const { idle, active } = performance.eventLoopUtilization();
+    return active > 0 ? idle + 1 : 0;
   }
 
   /** The share of the time since the last call in which the event loop worked, or waited for a processor. */

@@ -21,7 +21,7 @@ const RETRIES_PER_LEASE = 30;
 const SPARE_PEERS = 8;
 /** After a silence of this many leases, callers may have given up and sent their requests to another node. */
 export const LOST_FACTOR = 1.5;
-/** After a stall, requests are refused until the process has been idle, but for no longer than this. */
+/** Old requests may wait in sockets until the process has been idle. They are expected for no longer than this. */
 const WAITING_REQUESTS_MS_MAX = 10_000;
 /** For this long after a stall, a publish may be one that has waited through it. */
 const AFTER_STALL_MS = 1_000;
@@ -54,8 +54,12 @@ export class Lease {
   /** After `onMerge`, a peer must confirm the table even if commits need no peer. */
   #isMerging = false;
   #refusesUntil = 0;
-  /** The end of the last stall that was long enough for callers to try another node. */
+  /** The end of the last stall or busy period that was long enough for callers to try another node. */
   #wokeAt = Number.NEGATIVE_INFINITY;
+  /** The process's total idle time, and when that was read. */
+  #idle = { totalMs: 0, readAt: Number.POSITIVE_INFINITY };
+  /** The process was last idle at this time or later. Infinite if the runtime reports no idle time. */
+  #busySince = Number.POSITIVE_INFINITY;
   /**
    * Set when the lease is lost, because old requests may still wait in sockets. `until` is the latest time up to which
    * they are refused. `idleMs` is the process's total idle time at the loss: once that has grown, the sockets have been
@@ -119,7 +123,22 @@ export class Lease {
 
   /** Whether a request may have waited until its caller tried another node, which takes less time than losing the lease. */
   followsStall(now: number): boolean {
-    return now - this.#wokeAt < AFTER_STALL_MS || this.#ports.timers.stalls.pauseMsAt(now) >= TIMEOUTS.suspectMs;
+    const isStalled = this.#ports.timers.stalls.pauseMsAt(now) >= TIMEOUTS.suspectMs;
+    return isStalled || this.#isLongBusy(now) || now - this.#wokeAt < AFTER_STALL_MS;
+  }
+
+  /** Requests wait in a process that is never idle as they do in a stall. That is usual after a restart. */
+  #isLongBusy(now: number): boolean {
+    const busyMs = now - this.#busySince;
+    return busyMs >= TIMEOUTS.suspectMs && busyMs < WAITING_REQUESTS_MS_MAX;
+  }
+
+  #readIdleTime(now: number): void {
+    const totalMs = this.#ports.idleMs?.() ?? 0;
+    const grownMs = totalMs - this.#idle.totalMs;
+    if (grownMs > 0) this.#busySince = Math.min(now, this.#idle.readAt + grownMs);
+    this.#idle = { totalMs, readAt: now };
+    if (this.#isLongBusy(now)) this.#wokeAt = now;
   }
 
   /** How long such a request may have waited. A longer stall loses the lease, and the request is refused anyway. */
@@ -169,6 +188,7 @@ export class Lease {
 
   update(now: number): void {
     this.checkStalls(now);
+    this.#readIdleTime(now);
     if (this.isHeld && !this.isValid(now)) this.#lapse(now);
     if (this.isHeld) return;
     const isNewlyLost = this.#isNewlyLost(now);
@@ -199,6 +219,7 @@ export class Lease {
   /** Starts the first lease period. From now on, a long pause such as reading the journal counts as a stall. */
   begin(now: number): void {
     this.#confirmedAt ??= now;
+    this.#readIdleTime(now);
   }
 
   #renew(now: number): void {
