@@ -62,6 +62,21 @@ test.serial('publishes in one long loop are refused before they fill the heap', 
   t.deepEqual(result, ['overloaded']);
 });
 
+test.serial('calls of publishToMany in one long loop are refused before they fill the heap', async (t) => {
+  const { result } = await runApp(
+    128,
+    {},
+    `const outcomes = new Set();
+     const note = (results) => results.forEach(({ error }) => outcomes.add(error?.code ?? 'stored'));
+     const channels = Array.from({ length: 100 }, (_, n) => 'news:' + n);
+     for (let i = 0; i < 10_000; i++) node.publishToMany(channels, 'x'.repeat(2_000)).then(note);
+     note(await node.publishToMany(channels, 1));
+     while (!outcomes.has('stored')) await new Promise((resolve) => setTimeout(resolve, 10));
+     return [...outcomes].sort();`,
+  );
+  t.deepEqual(result, ['overloaded', 'stored']);
+});
+
 /** Each keeps publishes to `job:*` from being stored, so that they are retried. */
 const OBSTACLES = {
   'a backlog is full': `

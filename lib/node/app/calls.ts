@@ -48,7 +48,7 @@ import type {
 } from '../../wire/queries.js';
 import { ChannelWriter, type WritableOptions } from '../../writer/channel-writer.js';
 import type { KickOptions, RevokeOptions, RevokeResult, Revoker } from '../access/auth/revoker.js';
-import { CallMemory } from '../access/limits/call-memory.js';
+import { CALL_BYTES, CallMemory } from '../access/limits/call-memory.js';
 import { readHistory, readPresence, readState } from '../process/core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../process/events.js';
 import { type GroupContext, GroupService } from '../services/groups/group-service.js';
@@ -57,7 +57,6 @@ import type { PatternContext } from '../services/patterns/pages.js';
 import {
   ALL_MESSAGES,
   type AppPublishOptions,
-  type Draft,
   deleteMessages,
   draftOf,
   type PublishContext,
@@ -154,9 +153,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     });
   }
 
-  /** @throws HalodError `overloaded` */
-  #checkRoomFor({ data }: Draft): void {
-    if (this.#hasServed && !this.context.ownPublishes.memory.admits(data.length)) throw this.context.intake.refusal();
+  #hasRoomFor(bytes: number): boolean {
+    return !this.#hasServed || this.context.ownPublishes.memory.admits(bytes);
   }
 
   #observePresence(): void {
@@ -196,7 +194,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     options: OptionsArgument<AppPublishOptions, End, Key> = {},
   ): Promise<PublishedResult> {
     const draft = draftOf(channel, data, options, this.options.messageSize);
-    this.#checkRoomFor(draft);
+    if (!this.#hasRoomFor(draft.data.length)) throw this.context.intake.refusal();
     await this.#ready(draft.data.length);
     return publish(this.context, draft);
   }
@@ -215,8 +213,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     if (channels.length === 0) return [];
     // `any` stands in for the channels, each of which is checked later, so that a bad name fails alone
     const draft = draftOf('any', data, options, this.options.messageSize);
+    const bytes = channels.length * (draft.data.length + CALL_BYTES);
+    if (!this.#hasRoomFor(bytes)) return Array(channels.length).fill({ error: this.context.intake.refusal().toBody() });
     const names = [...channels];
-    await this.#ready(draft.data.length);
+    await this.#ready(bytes);
     const publishTo = async (channel: string): Promise<PublishedResult> => {
       checkChannel(channel);
       return publish(this.context, { ...draft, channel });

@@ -5,7 +5,7 @@ import { MiB } from '../../../config/kinds.js';
 import { isMemoryShort } from '../../../config/machine-memory.js';
 
 /** About the memory that a waiting call takes besides its data. */
-const CALL_BYTES = 1_024;
+export const CALL_BYTES = 1_024;
 /** Beyond this size of unfinished calls, further ones are accepted only while the process has memory to spare. */
 const ALWAYS_ACCEPTED_BYTES = 8 * MiB;
 
