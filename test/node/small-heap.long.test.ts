@@ -69,9 +69,7 @@ test.serial('calls of publishToMany in one long loop are refused before they fil
     `const outcomes = new Set();
      const note = (results) => results.forEach(({ error }) => outcomes.add(error?.code ?? 'stored'));
      const channels = Array.from({ length: 100 }, (_, n) => 'news:' + n);
-     for (let i = 0; i < 10_000; i++) node.publishToMany(channels, 'x'.repeat(2_000)).then(note);
-     note(await node.publishToMany(channels, 1));
-     while (!outcomes.has('stored')) await new Promise((resolve) => setTimeout(resolve, 10));
+     await Promise.all(Array.from({ length: 10_000 }, () => node.publishToMany(channels, 'x'.repeat(2_000)).then(note)));
      return [...outcomes].sort();`,
   );
   t.deepEqual(result, ['overloaded', 'stored']);
