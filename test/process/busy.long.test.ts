@@ -1,5 +1,6 @@
 /** A process that is never idle accepts one connection in each turn, so requests wait for seconds although it never stalls. */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import test from 'ava';
 import { sendAll } from './publishing.js';
@@ -25,7 +26,7 @@ const APP = `
 test('an attempt that has waited to be accepted does not bring a cleared message back', async (t) => {
   const app = spawn(process.execPath, ['--input-type=module', '--eval', APP], { stdio: ['pipe', 'pipe', 'ignore'] });
   t.teardown(() => app.kill('SIGKILL'));
-  const { value: url } = await createInterface(app.stdout)[Symbol.asyncIterator]().next();
+  const [url] = await once(createInterface(app.stdout), 'line');
   const others = Array.from({ length: CONNECTIONS_AHEAD }, (_, i) => ({ channel: 'other', data: i, id: `id-${i}` }));
   const ahead = await sendAll(url, others);
   const abandoned = await sendAll(url, [{ channel: 'room', data: 'first attempt', id: 'id' }]);
