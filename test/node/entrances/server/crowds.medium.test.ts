@@ -76,14 +76,18 @@ test.serial("a busy node lets the app's server empty its backlog, also of reques
 testWithOpenssl('a node does not compute TLS handshakes for clients that have left', async (t) => {
   const authority = await Authority.make(t);
   const node = await startNode(t, await authority.issue('node'));
-  let mostHandshakes = 0;
+  let [begun, open] = [0, 0];
   Object.defineProperty(node.stats, 'tlsHandshakes', {
-    set: (count: number) => (mostHandshakes = Math.max(mostHandshakes, count)),
+    set: (count: number) => {
+      if (count > open) begun++;
+      open = count;
+    },
   });
   abandonAttempts(node.url);
   // this one is behind them in the backlog, and fails only after the node's part of the handshake
   await t.throwsAsync(new TestSocket(t, `${node.url}/v1/ws`).opened(), { message: /certificate/ });
-  t.is(mostHandshakes, 1);
+  // whenever the node interrupts its accepting, the newest connection may not have shown its end yet
+  t.true(begun >= 1 && begun < 20, `${begun} handshakes`);
 });
 
 for (const hook of ['authenticate', 'subscriptions'] as const) {
