@@ -67,10 +67,11 @@ def test_a_message_that_two_nodes_stored_comes_once_but_its_id_is_free_later_and
         return f"data: {json.dumps({'id': '1', 'channel': 'a', 'data': text, 'time': at, 'position': '1~'})}\n\n"
 
     gap = 'event: gap\ndata: {"channel":"a","reason":"size","position":"1~"}\n\n'
+    after_gap = message("an earlier attempt", 199_000) + message("after the gap", 200_001)
     # each stream breaks, the first one within an event
     streams = [
         message("first", 0) + message("cut", 200_000)[:-1],
-        message("repeated", 9_000) + message("much later", 200_000) + gap + message("after the gap", 200_001),
+        message("repeated", 9_000) + message("much later", 200_000) + gap + after_gap,
     ]
     gaps = []
     messages = connect(fake_node(lambda _: (200, streams.pop(0)))).subscribe("a", after="1~", on_gap=lambda *g: gaps.append(g))

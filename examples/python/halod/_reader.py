@@ -41,7 +41,8 @@ class Reader:
         self._whole: str | None = None
         if (not is_word(after) and not self._saved) or ("presence" in query and "=" not in after):
             self._whole = after
-        self._times: OrderedDict[tuple[str, str, str], int] = OrderedDict()
+        # the time of each known id, and how much later a duplicate may be
+        self._times: OrderedDict[tuple[str, str, str], tuple[int, int]] = OrderedDict()
         self.begin_stream()
 
     def has_fixed_start(self) -> bool:
@@ -112,9 +113,10 @@ class Reader:
         is_at_beginning = channel in self._beginning
         self._beginning.discard(channel)
         if name == "gap":
-            # a clearing of the channel may be among the missing messages
-            self._free_ids(channel)
-            return Gap(channel, data["reason"], self._position(event), is_at_beginning and data["reason"] in ("size", "age"))
+            # a clearing of the channel may be among the missing messages, and frees the ids for later ones
+            is_trimmed = data["reason"] in ("size", "age")
+            self._free_ids(channel, only_for_later=is_trimmed)
+            return Gap(channel, data["reason"], self._position(event), is_at_beginning and is_trimmed)
         if name == "message" and self._is_new(data):
             return cast(Message, {**data, "position": self._position(event)})
         return None
@@ -129,19 +131,23 @@ class Reader:
         if message.get("keep") is False:
             return True
         key = (message["channel"], message.get("user", ""), message["id"])
-        if key in self._times and abs(message["time"] - self._times[key]) < _ID_TAKEN_MS:
+        time, later_ms = self._times.get(key, (None, 0))
+        if time is not None and -_ID_TAKEN_MS < message["time"] - time < later_ms:
             return False
         if message.get("delete") and message["data"] is None:
             self._free_ids(message["channel"])
-        self._times[key] = message["time"]
+        self._times[key] = (message["time"], _ID_TAKEN_MS)
         self._times.move_to_end(key)
         if len(self._times) > _IDS_MAX:
             self._times.popitem(last=False)
         return True
 
-    def _free_ids(self, channel: str) -> None:
+    def _free_ids(self, channel: str, only_for_later: bool = False) -> None:
         for key in [key for key in self._times if key[0] == channel]:
-            del self._times[key]
+            if only_for_later:
+                self._times[key] = (self._times[key][0], 0)
+            else:
+                del self._times[key]
 
 
 def is_word(after: str) -> bool:

@@ -31,6 +31,8 @@ interface KnownId {
   /** Null for a deletion, whose id stays taken even if the history is deleted. */
   readonly log: string | null;
   readonly time?: number;
+  /** A gap may have hidden a deletion of the history, so only an earlier message with this id is a duplicate. */
+  mayBeFreed?: boolean;
 }
 
 /** The `log` of an id from a restored state, which does not name the logs. */
@@ -181,7 +183,8 @@ export class ChannelReader {
     this.#vector.merge(position, unnamedAreLost);
     // The missing messages may include a deletion of the history, which frees the ids. Not so with `size`, which a node reports as
     // `reset` soon after such a deletion. Then the ids are still needed, for the duplicates that follow a partition.
-    this.freeIds({ onlyRestored: reason === 'size' });
+    this.freeIds({ onlyRestored: reason === 'size' || reason === 'age' });
+    if (reason === 'age') for (const known of this.#ids.values()) known.mayBeFreed = known.log !== null;
     this.allowJumps();
   }
 
@@ -204,7 +207,7 @@ export class ChannelReader {
   /** The state of a reader that does not have the `unread` messages yet. */
   export(unread: readonly WireMessage[] = []): ExportedChannel {
     const marks = new Map([...this.#publishers].map(([publisher, progress]) => [publisher, progress.seq]));
-    const ids = new Set(this.#ids.keys());
+    const ids = new Set([...this.#ids.keys()].filter((id) => !this.#ids.get(id)!.mayBeFreed));
     for (const { id, user, seq, ...message } of unread) {
       const publisher = identityOf(user, message.publisher ?? '');
       ids.delete(identityOf(user, id));
@@ -223,7 +226,7 @@ export class ChannelReader {
 
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
-    if (known) {
+    if (known && (!known.mayBeFreed || m.time < known.time!)) {
       const isWithinTtl = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
       // an owner only stores an id twice in one log after the first message was removed, so the second message is new
       const isReused = m.seq === undefined && known.log === log;
