@@ -32,7 +32,7 @@ interface KnownId {
   readonly log: string | null;
   readonly time?: number;
   /** A gap may have hidden a deletion of the history, so only an earlier message with this id is a duplicate. */
-  mayBeFreed?: boolean;
+  isFreed?: boolean;
 }
 
 /** The `log` of an id from a restored state, which does not name the logs. */
@@ -147,10 +147,16 @@ export class ChannelReader {
     return 'new';
   }
 
-  /** The history was deleted, so new messages may have the ids of earlier ones. `onlyRestored`: free only the ids from a restored state. */
-  freeIds({ onlyRestored = false } = {}): void {
-    for (const [id, { log }] of this.#ids)
-      if (log === UNKNOWN_LOG || (log !== null && !onlyRestored)) this.#ids.delete(id);
+  /**
+   * The history was deleted, perhaps within a gap, so new messages may have the ids of earlier ones. A gap for `size` hides no
+   * recent deletion, because the node then reports `reset`. Ids that stay are needed for the duplicates that follow a partition.
+   */
+  freeIds(gap?: GapReason): void {
+    for (const [id, known] of this.#ids) {
+      if (known.log === null) continue;
+      if (known.log === UNKNOWN_LOG || (gap !== 'size' && gap !== 'age')) this.#ids.delete(id);
+      else if (gap === 'age') known.isFreed = true;
+    }
   }
 
   /** Records that the reader has the message. Returns the position after it. */
@@ -181,10 +187,7 @@ export class ChannelReader {
   onGap(position: string, reason: GapReason): void {
     const unnamedAreLost = reason !== 'size' && reason !== 'age' && reason !== 'overflow';
     this.#vector.merge(position, unnamedAreLost);
-    // The missing messages may include a deletion of the history, which frees the ids. Not so with `size`, which a node reports as
-    // `reset` soon after such a deletion. Then the ids are still needed, for the duplicates that follow a partition.
-    this.freeIds({ onlyRestored: reason === 'size' || reason === 'age' });
-    if (reason === 'age') for (const known of this.#ids.values()) known.mayBeFreed = known.log !== null;
+    this.freeIds(reason);
     this.allowJumps();
   }
 
@@ -207,7 +210,8 @@ export class ChannelReader {
   /** The state of a reader that does not have the `unread` messages yet. */
   export(unread: readonly WireMessage[] = []): ExportedChannel {
     const marks = new Map([...this.#publishers].map(([publisher, progress]) => [publisher, progress.seq]));
-    const ids = new Set([...this.#ids.keys()].filter((id) => !this.#ids.get(id)!.mayBeFreed));
+    const ids = new Set<string>();
+    for (const [id, known] of this.#ids) if (!known.isFreed) ids.add(id);
     for (const { id, user, seq, ...message } of unread) {
       const publisher = identityOf(user, message.publisher ?? '');
       ids.delete(identityOf(user, id));
@@ -226,7 +230,7 @@ export class ChannelReader {
 
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
-    if (known && (!known.mayBeFreed || m.time < known.time!)) {
+    if (known && (!known.isFreed || m.time < known.time!)) {
       const isWithinTtl = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
       // an owner only stores an id twice in one log after the first message was removed, so the second message is new
       const isReused = m.seq === undefined && known.log === log;
